@@ -1,57 +1,69 @@
 # Commands for contributors and CI, the fastest first.
-.PHONY: help tables check test full test-fast test-build program tools sim digests mutants semver lint lint-rest fmt crds docs chart image bench fuzz real-node dev
+.PHONY: help tables check test test-simulated test-system test-all full test-fast test-build program tools sim digests mutants semver lint lint-rest fmt crds docs chart image bench fuzz real-node dev
 
 CARGO ?= cargo
 # The Kubernetes version for the tests, if not the one in tests/tools/kubernetes/go.mod.
 export KUBE_VERSION ?=
-export CARGO_INCREMENTAL ?= 1
 export RUSTC_WRAPPER ?= $(CURDIR)/tests/tools/rustc.sh
 TARGET_DIR := $(abspath $(or $(CARGO_TARGET_DIR),target))
 # Another selection of packages has other features, and compiles the dependencies again.
 EVERYTHING := --workspace --all-features
+# One build serves all tiers and the simulation. PROFILE=release takes a quarter of an hour to build, and runs faster.
+ALL_TIERS := --profile $(or $(PROFILE),optimized) $(EVERYTHING)
+TIER = CARGO=$(CARGO) LOG=$(TARGET_DIR)/tmp/$@.log tests/tools/cargo-test.sh $(ALL_TIERS) --no-fail-fast
+tables lint: export CARGO_INCREMENTAL ?= 1
 
 help: ## Show this list
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed 's/:.*## /\t/'
 
 tables: ## Run the tests of the decisions in solar-core; ONLY=TEXT selects them by name
-	$(CARGO) test --quiet --profile dev --package solar-core --lib --test decisions -- $(ONLY)
+	$(CARGO) test --quiet --package solar-core --lib --test decisions -- $(ONLY)
 
-check: lint ## Lint, and run the tests that a change can have affected, except those that need real servers
-	@CARGO=$(CARGO) TEST_BED=off PASSED=$(TARGET_DIR)/tmp/passed tests/tools/cargo-test.sh $(EVERYTHING) --no-fail-fast --tests
+test: ## Run the quick tier, as `cargo test` does; PROFILE=optimized uses the build of the other tiers
+ifdef PROFILE
+	@$(TIER) -- --skip simulated:: --skip system:: $(ONLY)
+else
+	$(CARGO) test --no-fail-fast -- --quiet $(ONLY)
+endif
 
-test: ## Run all tests; without `make tools`, those that need real servers are skipped
-	@status=0; CARGO=$(CARGO) tests/tools/cargo-test.sh $(EVERYTHING) --no-fail-fast || status=$$?; \
+test-fast: test
+
+check: lint test ## Lint, and run the quick tier
+
+test-simulated: ## Run the simulated tier: the whole controller in virtual time, and the known seeds
+	@$(TIER) --tests -- $(or $(ONLY),simulated::)
+
+test-system: ## Run the system tier: processes and real servers; without `make tools`, many tests are skipped
+	@status=0; RUST_TEST_THREADS=$(or $(RUST_TEST_THREADS),2) $(TIER) --tests -- $(or $(ONLY),system::) || status=$$?; \
 		tests/tools/vectors.sh; tests/tools/build.sh missing || [ $$status != 0 ] || status=1; exit $$status
 
-full: ## Run every check, with the real Flux and SEEDS new seeds (2000); needs helm-controller on the PATH
+test-all: test-build ## Run all three tiers, or with ONLY=TEXT the tests of any tier that have it in their names
+	@$(MAKE) --no-print-directory -j1 --keep-going PROFILE=$(or $(PROFILE),optimized) $(if $(ONLY),,test test-simulated) test-system
+
+full: ## Run every check, with the real Flux and 15 minutes of fresh seeds; needs helm-controller on the PATH
 	@command -v helm-controller >/dev/null || { echo 'helm-controller is missing: put it on the PATH' >&2; exit 1; }
 	$(MAKE) tools
 	$(MAKE) lint lint-rest semver
-	CI=true $(MAKE) test
-	$(MAKE) sim SEEDS=$(or $(SEEDS),2000) FROM=$(or $(FROM),$(shell date +%s))
+	CI=true $(MAKE) test-all
+	$(MAKE) sim
 
 test-build:
-	$(CARGO) test $(EVERYTHING) --no-run --quiet
-
-test-fast: ## Run the tests that need no real servers: core, rendering, embedded API server, simulation
-	@CARGO=$(CARGO) TEST_BED=off tests/tools/cargo-test.sh $(EVERYTHING) --no-fail-fast --lib --bins \
-		--test decisions --test definitions --test errors --test golden --test properties --test packages --test causes \
-		--test behaviour --test crds --test disk --test faults --test limits --test reads --test writes --test simulation
+	$(CARGO) test $(ALL_TIERS) --no-run --quiet
 
 tools: ## Build the real servers and tools for the tests, once (needs Go); KUBE_VERSION=1.35.4 selects another Kubernetes
 	@tests/tools/build.sh
 
-# The build of `make test` is reused. PROFILE=release takes a quarter of an hour to build, and runs faster.
-sim: ## Simulate SEEDS seeds (100) from FROM (0) for at most LIMIT seconds, or one SEED with its TRACE; STORY selects one story
-	$(CARGO) test --profile $(or $(PROFILE),test) $(EVERYTHING) --test simulation -- --ignored --exact many_seeds --nocapture
+sim: ## Simulate fresh seeds for LIMIT seconds (900), or SEEDS seeds from FROM (0), or one SEED with its TRACE; STORY selects one story
+	$(if $(SEEDS),,FROM=$(or $(FROM),$(shell date +%s)000) LIMIT=$(or $(LIMIT),900)) \
+		$(CARGO) test $(ALL_TIERS) --test simulation -- --ignored --exact simulated::many_seeds --nocapture
 
 digests: ## Print a digest of the controller's writes for each known seed, and for SEEDS (300) others of each STORY
-	@$(CARGO) test --quiet --profile $(or $(PROFILE),test) $(EVERYTHING) --test simulation -- --ignored --exact digests --nocapture
+	@$(CARGO) test --quiet $(ALL_TIERS) --test simulation -- --ignored --exact simulated::digests --nocapture
 
 mutants: ## Check that the tables notice each change of a rule for holds and removals; needs cargo-mutants
 	$(CARGO) mutants --profile dev --package solar-core --file 'crates/solar-core/src/target/next/*.rs' --cargo-arg=--lib -- -- target::next
 
-RELEASED ?= b4286686
+RELEASED ?= ad3e25b7
 # Without a shared folder, the dependencies are compiled again for each crate, and for each of its two versions.
 semver: export CARGO_BUILD_BUILD_DIR := $(TARGET_DIR)/semver-build
 semver: ## Compare the library crates with the commit RELEASED; skipped without cargo-semver-checks
@@ -69,17 +81,17 @@ lint: ## Check formatting and lints; warnings are errors
 		else echo 'skipped: shellcheck is missing, so the scripts are not checked' >&2; fi
 	$(CARGO) clippy --workspace --all-targets --all-features -- -D warnings
 
-lint-rest: ## Check the build without default features, and the links of doc comments
+lint-rest: ## Check the build without default features, the quick tier alone, and the links of doc comments
+	$(CARGO) clippy --tests -- -D warnings
 	$(CARGO) clippy -p solar-controller --no-default-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc $(EVERYTHING) --no-deps
 
 fmt: ## Format the code
 	$(CARGO) fmt --all
 
-# The program as the tests build it.
 PROGRAM := $(TARGET_DIR)/debug/solar-controller
 program:
-	$(CARGO) test $(EVERYTHING) --no-run --quiet --test run
+	$(CARGO) build --quiet --bin solar-controller
 
 crds: program ## Generate crds/ from the Rust types, and update the Helm chart
 	$(PROGRAM) crds --output-dir crds
@@ -95,7 +107,7 @@ chart: ## Copy the CRDs, the alerts and the dashboard into the Helm chart, and u
 	mkdir $(CHART)/files
 	cp -R crds $(CHART)/files
 	cp deploy/monitoring/prometheus-rule.yaml deploy/monitoring/dashboard.json deploy/checks/checks.yaml $(CHART)/files
-	UPDATE_DOCS=1 $(CARGO) test -q $(EVERYTHING) --test run -- the_readme_of_the_chart
+	UPDATE_DOCS=1 $(CARGO) test -q $(ALL_TIERS) --test main -- the_readme_of_the_chart
 
 # docker, podman, or crane, which needs no container engine.
 CONTAINER_TOOL ?= $(firstword $(foreach tool,docker podman,$(if $(shell command -v $(tool)),$(tool))) crane)
@@ -113,13 +125,13 @@ endif
 
 bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, applications, hostile input, export and import, build, plan, ui, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench $(EVERYTHING)
-	$(CARGO) test $(EVERYTHING) --test consumers -- with_an_agent --nocapture
+	$(CARGO) test $(ALL_TIERS) --test main -- with_an_agent --nocapture
 
 fuzz: ## Run each fuzz target for SECONDS_EACH seconds (60); needs a C++ compiler
 	@CARGO=$(CARGO) tests/fuzz/run.sh
 
-real-node: program tools ## Try rollouts with a real kubelet in an emulated guest; RECORD=1 also writes the fixtures of solar-report
-	@SOLAR_CONTROLLER=$(PROGRAM) tests/real-node/run.sh
+real-node: test-build tools ## Try rollouts with a real kubelet in an emulated guest; RECORD=1 also writes the fixtures of solar-report
+	@SOLAR_CONTROLLER=$(TARGET_DIR)/optimized/solar-controller tests/real-node/run.sh
 
 dev: ## Run the controller, an API server and a registry in one process
 	$(CARGO) run -- dev

@@ -2,14 +2,6 @@
 //! the cost of a Helm repository with an index of 50 MB, or with one past a limit. Asserts nothing.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement")]
 
-#[path = "../tests/support/components.rs"]
-mod components;
-#[path = "../tests/support/program.rs"]
-mod program;
-#[path = "../tests/servers/test_cluster.rs"]
-#[allow(dead_code, reason = "tests use all of it")]
-mod test_cluster;
-
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
@@ -20,9 +12,8 @@ use std::time::{Duration, Instant};
 use oci_registry::{Digest, Endpoint, HttpOptions, RegistryClient};
 use serde_json::{Value, json};
 use test_bed::{Generation, Registry};
-
-use crate::components::{Publisher, tgz};
-use crate::test_cluster::{ServerKind, TestCluster};
+use test_support::components::{Publisher, tgz};
+use test_support::test_cluster::{ServerKind, TestCluster};
 
 /// The requests that the Helm repository has answered with 304, and the bytes of all bodies.
 static UNCHANGED: AtomicUsize = AtomicUsize::new(0);

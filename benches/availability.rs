@@ -7,12 +7,6 @@
     reason = "a measurement on the machine's clock"
 )]
 
-#[path = "../tests/availability/scene.rs"]
-#[allow(dead_code, reason = "tests use all of it")]
-mod scene;
-#[path = "../tests/support/mod.rs"]
-mod support;
-
 use std::collections::BTreeMap;
 use std::process::Command;
 use std::sync::{Arc, Mutex};
@@ -26,7 +20,8 @@ use serde_json::json;
 use solar_core::component_version::availability::{Lane, Turns};
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
-use support::Simulation;
+use test_support::Simulation;
+use test_support::availability;
 use tokio::time::Instant;
 
 const VERSIONS: usize = 30_000;
@@ -77,15 +72,15 @@ fn host(number: usize) -> String {
 }
 
 fn servers(versions: usize, hosts: usize) -> (Server, RegistryStore) {
-    let (server, _) = support::test_servers();
-    scene::install_component(&server);
-    let digest = scene::descriptor("content").digest().to_string();
+    let (server, _) = test_support::test_servers();
+    availability::install_component(&server);
+    let digest = availability::descriptor("content").digest().to_string();
     for number in 0..versions {
         let host = host(number % hosts);
-        let mut version = scene::version(&format!("v-{number:05}"), &host, &digest);
+        let mut version = availability::version(&format!("v-{number:05}"), &host, &digest);
         version["spec"]["namespace"] = json!(format!("h{}", number % hosts));
         version["spec"]["componentName"] = json!(format!("c{number}"));
-        scene::install(&server, version);
+        availability::install(&server, version);
     }
     (server, RegistryStore::new(Behaviour::default(), Access::Open))
 }
@@ -164,20 +159,20 @@ fn worst_by_mean(lags: &[f64]) -> f64 {
 fn together() {
     let lags = Lags::default();
     metrics::set_global_recorder(lags.clone()).expect("it is the first");
-    support::on_paused_time(|| async move {
+    test_support::on_paused_time(|| async move {
         println!("{VERSIONS} versions on {HOSTS} hosts, due together, interval 5m, in virtual time");
         let (server, store) = servers(VERSIONS, HOSTS);
-        let sim = Simulation::over(server, store, support::options());
+        let sim = Simulation::over(server, store, test_support::options());
         sim.until("all versions report that there is no Registry", |sim| {
             let last = format!("v-{:05}", VERSIONS - 1);
-            scene::reason(&sim.server, &last) == "RegistryNotConfigured"
+            availability::reason(&sim.server, &last) == "RegistryNotConfigured"
         })
         .await;
         tokio::time::sleep(Duration::from_secs(60)).await;
         let arrivals = record_checks(&sim.store, Fault::None);
         let idle = resident();
         for number in 0..HOSTS {
-            scene::install(&sim.server, scene::registry(&format!("r-{number}"), &host(number)));
+            availability::install(&sim.server, availability::registry(&format!("r-{number}"), &host(number)));
         }
         until_arrived(&arrivals, 20).await;
         tokio::time::sleep(Duration::from_secs(2)).await;
@@ -236,13 +231,13 @@ fn print_distribution(arrivals: &[(Duration, String)]) {
 
 /// A registry that takes two seconds to answer.
 fn slow() {
-    support::on_paused_time(|| async {
+    test_support::on_paused_time(|| async {
         const FEW: usize = 1_200;
         println!("\n{FEW} versions on one host that answers in 2 s, in virtual time");
         let (server, store) = servers(FEW, 1);
-        let mut options = support::options();
+        let mut options = test_support::options();
         options.availability.interval = Duration::from_secs(24 * 3_600);
-        scene::install(&server, scene::registry("r", &host(0)));
+        availability::install(&server, availability::registry("r", &host(0)));
         let arrivals = record_checks(&store, Fault::Latency(Duration::from_secs(2)));
         let sim = Simulation::over(server, store, options);
         until_arrived(&arrivals, FEW).await;
@@ -288,14 +283,15 @@ fn actor() {
             Verdict::Go
         }
     };
-    support::on_paused_time(move || async move {
+    test_support::on_paused_time(move || async move {
         let (server, store) = servers(VERSIONS, HOSTS);
         for number in 0..HOSTS {
-            scene::install(&server, scene::registry(&format!("r-{number}"), &host(number)));
+            availability::install(&server, availability::registry(&format!("r-{number}"), &host(number)));
         }
         let arrivals = record_checks(&store, Fault::None);
         let spawner = Spawner::hooked(Arc::new(hook));
-        let running = support::start_hooked(&server, &store, support::options(), "controller", spawner);
+        let running =
+            test_support::start_hooked(&server, &store, test_support::options(), "controller", spawner);
         let client = server.client("default");
         let sim = Simulation { server, store, client, running };
         until_arrived(&arrivals, 100).await;
@@ -349,10 +345,10 @@ fn real() {
     system.block_on(async {
         let (server, store) = servers(SOME, HOSTS);
         for number in 0..HOSTS {
-            scene::install(&server, scene::registry(&format!("r-{number}"), &host(number)));
+            availability::install(&server, availability::registry(&format!("r-{number}"), &host(number)));
         }
         let arrivals = record_checks(&store, Fault::None);
-        let mut options = support::options();
+        let mut options = test_support::options();
         options.availability.interval = Duration::from_secs(24 * 3_600);
         let before = cpu();
         let sim = Simulation::over(server, store, options);

@@ -2,9 +2,6 @@
 //! of folders, 100 by default. It needs `make tools`. Prints figures and asserts nothing about them.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement on the machine's clock")]
 
-#[path = "../tests/support/repository.rs"]
-mod repository;
-
 use std::time::Instant;
 
 use serde_json::json;

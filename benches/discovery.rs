@@ -2,23 +2,15 @@
 //! number of versions. Asserts nothing.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement")]
 
-#[path = "../tests/support/components.rs"]
-mod components;
-#[path = "../tests/support/program.rs"]
-mod program;
-#[path = "../tests/servers/test_cluster.rs"]
-#[allow(dead_code, reason = "tests use all of it")]
-mod test_cluster;
-
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use oci_registry::{Blob, Endpoint, HttpOptions, RegistryClient};
 use serde_json::json;
 use test_bed::{Generation, Registry};
-
-use crate::components::{Publisher, artifact, resource, values};
-use crate::test_cluster::{ServerKind, TestCluster};
+use test_support::components::{Publisher, artifact, resource, values};
+use test_support::program;
+use test_support::test_cluster::{ServerKind, TestCluster};
 
 fn main() {
     let versions: usize = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(1_000);

@@ -2,26 +2,17 @@
 //! meanwhile. Arguments set how many there are of each; 1 and 10 by default. Asserts no figure.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement")]
 
-#[path = "../tests/support/components.rs"]
-mod components;
-#[path = "../crates/git-folder/tests/server/mod.rs"]
-mod git;
-#[path = "../tests/support/program.rs"]
-mod program;
-#[path = "../tests/servers/test_cluster.rs"]
-#[allow(dead_code, reason = "tests use all of it")]
-mod test_cluster;
-
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 use oci_registry::{Blob, Credentials, Endpoint};
 use serde_json::{Value, json};
-
-use crate::components::{Publisher, artifact, local, resource, tgz, values};
-use crate::git::GitServer;
-use crate::program::Program;
-use crate::test_cluster::{ServerKind, TestCluster};
+use test_bed::git::GitServer;
+use test_support::components::{Publisher, artifact, local, resource, tgz, values};
+use test_support::program;
+use test_support::program::Program;
+use test_support::test_cluster;
+use test_support::test_cluster::{ServerKind, TestCluster};
 
 const NAMESPACE: &str = "hostile";
 /// The clones from a server that never answers. Each keeps a small share, of 2 MiB.

@@ -9,14 +9,6 @@
     reason = "a measurement"
 )]
 
-#[path = "../tests/support/flux_objects.rs"]
-mod flux_objects;
-#[path = "../tests/support/program.rs"]
-mod program;
-#[path = "../tests/servers/test_cluster.rs"]
-#[allow(dead_code, reason = "tests use all of it")]
-mod test_cluster;
-
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -25,9 +17,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
 use solar_api::TargetReportSpec;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
-
-use crate::program::Program;
-use crate::test_cluster::{AuditedApiServer, ServerKind, TestCluster, merge_patch};
+use test_support::flux_objects;
+use test_support::program;
+use test_support::program::Program;
+use test_support::test_cluster::{AuditedApiServer, ServerKind, TestCluster, merge_patch};
 
 const RELEASES: [&str; 3] = ["one", "two", "three"];
 /// Long enough for actors to be passivated.

@@ -2,9 +2,6 @@
 //! Targets, 1,000 by default. It needs `make tools`. Prints figures and asserts nothing about them.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement on the machine's clock")]
 
-#[path = "../tests/support/repository.rs"]
-mod repository;
-
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 use std::time::{Duration, Instant};

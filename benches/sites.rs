@@ -10,9 +10,6 @@
     reason = "a measurement on the machine's clock"
 )]
 
-#[path = "../tests/support/published.rs"]
-mod published;
-
 use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};

@@ -5,12 +5,6 @@
 //! It also times the first screen, `status`, `doctor` and `activity`. The variable `BASELINE` names another build to compare with.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement")]
 
-#[path = "../tests/support/program.rs"]
-mod program;
-#[path = "../tests/servers/test_cluster.rs"]
-#[allow(dead_code, reason = "tests use all of it")]
-mod test_cluster;
-
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -21,9 +15,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
 use solar_api::TargetReportSpec;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
-
-use crate::program::Program;
-use crate::test_cluster::{ServerKind, TestCluster};
+use test_support::program;
+use test_support::program::Program;
+use test_support::test_cluster::{ServerKind, TestCluster};
 
 const RELEASES: [&str; 3] = ["one", "two", "three"];
 /// How often each time is taken.

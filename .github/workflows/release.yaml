@@ -71,7 +71,7 @@ jobs:
     permissions: { contents: read, id-token: write, attestations: write }
     steps:
       - uses: actions/checkout@v5
-      - run: cargo build --profile dist --locked --package solar-controller --all-features
+      - run: cargo build --profile dist --locked --package solar-controller --features otlp
       - name: Pack the program
         env: { TARGET: "${{ matrix.target }}" }
         run: |

@@ -18,13 +18,8 @@
 )]
 
 mod distance;
-#[path = "../../tests/support/program.rs"]
-mod program;
 mod removals;
 mod simple_client;
-#[path = "../../tests/servers/test_cluster.rs"]
-#[allow(dead_code, reason = "tests use all of it")]
-mod test_cluster;
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -34,10 +29,12 @@ use http::Method;
 use kube::config::Kubeconfig;
 use serde_json::{Value, json};
 use test_bed::{EXAMPLE_USERS, Generation, Registry};
+use test_support::program;
+use test_support::program::Program;
+use test_support::test_cluster;
+use test_support::test_cluster::{ServerKind, TestCluster};
 
-use crate::program::Program;
 use crate::simple_client::{SimpleClient, Write};
-use crate::test_cluster::{ServerKind, TestCluster};
 
 const SIZES: [(ServerKind, &[usize]); 2] =
     [(ServerKind::Real, &[100, 300, 1_000, 3_000]), (ServerKind::Embedded, &[10_000])];

@@ -3,9 +3,9 @@
 use std::time::Instant;
 
 use serde_json::Value;
+use test_support::program::Program;
+use test_support::test_cluster::{self, TestCluster};
 
-use crate::program::Program;
-use crate::test_cluster::{self, TestCluster};
 use crate::{API, POLL, counted, say, spent, total, until_idle, until_ready};
 
 /// Returns how many objects kube-apiserver has read for lists of the project's kinds, from its cache or from etcd.

@@ -11,8 +11,7 @@ use http::{Method, Request};
 use oci_registry::{Artifact, Credentials, Endpoint, HttpOptions, RegistryClient, Timeouts};
 use serde_json::{Value, json};
 use solar_controller::adapters::kubernetes::Cluster;
-
-use crate::test_cluster::{self, TestCluster};
+use test_support::test_cluster::{self, TestCluster};
 
 /// The controller's default limit of concurrent reconciles.
 const REQUESTS_AT_ONCE: usize = 50;

@@ -17,10 +17,9 @@ use solar_controller::adapters::leadership::Leadership;
 use solar_core::actor::ActorKey;
 use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::object::ObjectName;
+use test_support::availability::{self, HOST, NAMESPACE, REPOSITORY, reason};
+use test_support::{Simulation, on_paused_time};
 use tokio::time::Instant;
-
-use crate::scene::{self, HOST, NAMESPACE, REPOSITORY, reason};
-use crate::support::{self, Simulation, on_paused_time};
 
 /// Time and repository of each check that arrived at the registry.
 type Log = Arc<Mutex<Vec<(Duration, String)>>>;
@@ -40,14 +39,14 @@ fn watch(store: &RegistryStore, fault: impl Fn(&str) -> Fault + Send + 'static) 
 }
 
 fn servers() -> (Server, RegistryStore) {
-    let (server, _) = support::test_servers();
-    scene::install_component(&server);
+    let (server, _) = test_support::test_servers();
+    availability::install_component(&server);
     (server, RegistryStore::new(Behaviour::default(), Access::Open))
 }
 
 /// Options with a day between two regular checks, so that only the first ones happen.
 fn once() -> Options {
-    let mut options = support::without_passivation();
+    let mut options = test_support::without_passivation();
     options.availability.interval = Duration::from_secs(24 * 3_600);
     options
 }
@@ -73,7 +72,7 @@ fn with_failing_registry_actor(
         }
     };
     let spawner = Spawner::hooked(Arc::new(hook));
-    let running = support::start_hooked(&server, &store, options, "controller", spawner);
+    let running = test_support::start_hooked(&server, &store, options, "controller", spawner);
     let client = server.client("default");
     (Simulation { server, store, client, running }, ends)
 }
@@ -90,10 +89,10 @@ fn free_tokens(sim: &Simulation) -> u32 {
 /// Installs `count` versions on `host`. Their names start with `name`, and each has its own repository.
 fn install_versions(server: &Server, name: &str, host: &str, count: usize, digest: &str) {
     for number in 0..count {
-        let mut version = scene::version(&format!("{name}-{number:05}"), host, digest);
+        let mut version = availability::version(&format!("{name}-{number:05}"), host, digest);
         version["spec"]["namespace"] = json!(name);
         version["spec"]["componentName"] = json!(format!("c{number}"));
-        scene::install(server, version);
+        availability::install(server, version);
     }
 }
 
@@ -114,8 +113,8 @@ fn after_a_burst_of_twenty_there_are_ten_checks_per_second() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::None);
-        scene::install(&server, scene::registry("r", HOST));
-        install_versions(&server, "many", HOST, 320, &scene::descriptor("none").digest().to_string());
+        availability::install(&server, availability::registry("r", HOST));
+        install_versions(&server, "many", HOST, 320, &availability::descriptor("none").digest().to_string());
         let sim = Simulation::over(server, store, once());
         sim.until("all versions have been checked", |sim| all_have(&sim.server, "DescriptorMissingPending"))
             .await;
@@ -137,8 +136,8 @@ fn a_slow_registry_gets_four_checks_at_a_time_until_all_are_done() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Latency(Duration::from_secs(2)));
-        scene::install(&server, scene::registry("r", HOST));
-        install_versions(&server, "many", HOST, 60, &scene::descriptor("none").digest().to_string());
+        availability::install(&server, availability::registry("r", HOST));
+        install_versions(&server, "many", HOST, 60, &availability::descriptor("none").digest().to_string());
         let sim = Simulation::over(server, store, once());
         sim.until("four checks run", |sim| sim.store.log().len() == 4 || !log.lock().unwrap().is_empty())
             .await;
@@ -165,9 +164,9 @@ fn a_hanging_host_does_not_delay_checks_on_other_hosts() {
                 if repository.starts_with("hangs") { Fault::Hang } else { Fault::None }
             },
         );
-        scene::install(&server, scene::registry("r", HOST));
-        scene::install(&server, scene::registry("hangs", "hangs.example"));
-        let digest = scene::descriptor("none").digest().to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        availability::install(&server, availability::registry("hangs", "hangs.example"));
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "hangs", "hangs.example", 40, &digest);
         install_versions(&server, "fine", HOST, 40, &digest);
         let sim = Simulation::over(server, store, once());
@@ -198,9 +197,9 @@ fn retry_after_is_honoured_without_delaying_checks_on_other_hosts() {
                 Fault::None
             }
         });
-        scene::install(&server, scene::registry("r", HOST));
-        scene::install(&server, scene::registry("tired", "tired.example"));
-        let digest = scene::descriptor("none").digest().to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        availability::install(&server, availability::registry("tired", "tired.example"));
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "tired", "tired.example", 300, &digest);
         install_versions(&server, "fine", HOST, 100, &digest);
         let sim = Simulation::over(server, store, once());
@@ -227,7 +226,7 @@ fn retry_after_is_honoured_without_delaying_checks_on_other_hosts() {
         let later = &asked[at_once - 1..];
         let is_prompt = |gap: Duration| (120_000..=121_000).contains(&gap.as_millis());
         assert!(later.windows(2).all(|pair| is_prompt(pair[1].saturating_sub(pair[0]))), "{later:?}");
-        let (_, said, message) = scene::available(&sim.server, "tired-00000").unwrap();
+        let (_, said, message) = availability::available(&sim.server, "tired-00000").unwrap();
         assert_eq!(said, "RegistryUnreachable");
         assert!(message.contains("429") && message.contains("120 s"), "{message}");
         sim.store.clear_faults();
@@ -250,8 +249,8 @@ fn retry_after_is_honoured_after_a_restart_of_the_registry_actor() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Status { status: 429, code: "", retry_after: Some(120) });
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::descriptor("none").digest().to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "many", HOST, 100, &digest);
         // Without a limit, all four checks of the host begin before the first one is refused.
         let options = Options { max_concurrent_reconciles: 0, ..once() };
@@ -271,8 +270,8 @@ fn versions_deleted_while_they_wait_use_no_tokens() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::None);
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::descriptor("none").digest().to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "a", HOST, 40, &digest);
         install_versions(&server, "b", HOST, 400, &digest);
         install_versions(&server, "c", HOST, 40, &digest);
@@ -301,10 +300,10 @@ fn versions_deleted_while_they_wait_use_no_tokens() {
 fn a_descriptor_counts_as_missing_after_the_grace_period_and_errors_never_count_as_missing() {
     on_paused_time(|| async {
         let (server, store) = servers();
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::descriptor("content").digest().to_string();
-        scene::install(&server, scene::version("v", HOST, &digest));
-        let sim = Simulation::over(server, store, support::options());
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::descriptor("content").digest().to_string();
+        availability::install(&server, availability::version("v", HOST, &digest));
+        let sim = Simulation::over(server, store, test_support::options());
         sim.until("the descriptor is missing", |sim| reason(&sim.server, "v") == "DescriptorMissingPending")
             .await;
         let began = Instant::now();
@@ -320,7 +319,7 @@ fn a_descriptor_counts_as_missing_after_the_grace_period_and_errors_never_count_
         sim.store.clear_faults();
         tokio::time::sleep(Duration::from_secs(301)).await;
         assert_eq!(reason(&sim.server, "v"), "DescriptorMissingPending", "the grace period starts again");
-        scene::push(&sim.store, REPOSITORY, "content").await;
+        availability::push(&sim.store, REPOSITORY, "content").await;
         tokio::time::sleep(Duration::from_secs(301)).await;
         assert_eq!(reason(&sim.server, "v"), "DescriptorAvailable");
         sim.shut_down().await;
@@ -331,10 +330,10 @@ fn a_descriptor_counts_as_missing_after_the_grace_period_and_errors_never_count_
 fn the_grace_period_continues_after_a_restart() {
     on_paused_time(|| async {
         let (server, store) = servers();
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::descriptor("content").digest().to_string();
-        scene::install(&server, scene::version("v", HOST, &digest));
-        let first = Simulation::over(server.clone(), store.clone(), support::options());
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::descriptor("content").digest().to_string();
+        availability::install(&server, availability::version("v", HOST, &digest));
+        let first = Simulation::over(server.clone(), store.clone(), test_support::options());
         first
             .until("the descriptor is missing", |sim| reason(&sim.server, "v") == "DescriptorMissingPending")
             .await;
@@ -342,8 +341,8 @@ fn the_grace_period_continues_after_a_restart() {
         first.shut_down().await;
         // A new process with its own clock, which shows the same time.
         let epoch = "2026-01-01T00:10:00Z".parse().unwrap();
-        let options = support::options();
-        let running = support::start_at(&server, &store, options, "second", epoch);
+        let options = test_support::options();
+        let running = test_support::start_at(&server, &store, options, "second", epoch);
         tokio::time::sleep(Duration::from_secs(290)).await;
         assert_eq!(reason(&server, "v"), "DescriptorMissingPending");
         tokio::time::sleep(Duration::from_secs(15)).await;
@@ -356,12 +355,15 @@ fn the_grace_period_continues_after_a_restart() {
 fn there_is_one_check_per_interval_and_unchanged_results_cause_no_writes() {
     on_paused_time(|| async {
         let (server, store) = servers();
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::push(&store, REPOSITORY, "content").await;
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::push(&store, REPOSITORY, "content").await;
         for number in 0..30 {
-            scene::install(&server, scene::version(&format!("v-{number}"), HOST, digest.as_str()));
+            availability::install(
+                &server,
+                availability::version(&format!("v-{number}"), HOST, digest.as_str()),
+            );
         }
-        let sim = Simulation::over(server, store, support::options());
+        let sim = Simulation::over(server, store, test_support::options());
         sim.until("all descriptors are found", |sim| all_have(&sim.server, "DescriptorAvailable")).await;
         tokio::time::sleep(Duration::from_secs(60)).await;
         sim.server.reset_requests();
@@ -382,8 +384,8 @@ fn a_restart_of_the_registry_actor_loses_no_version_and_exceeds_no_rate_limit() 
         on_paused_time(move || async move {
             let (server, store) = servers();
             let log = watch(&store, |_| Fault::Latency(Duration::from_millis(300)));
-            scene::install(&server, scene::registry("r", HOST));
-            let digest = scene::descriptor("none").digest().to_string();
+            availability::install(&server, availability::registry("r", HOST));
+            let digest = availability::descriptor("none").digest().to_string();
             install_versions(&server, "many", HOST, 120, &digest);
             // The actor fails in the middle of the checks.
             let (sim, ends) = with_failing_registry_actor(server, store, once(), (50, how));
@@ -410,8 +412,8 @@ fn a_process_without_the_lease_starts_no_checks() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Latency(Duration::from_secs(1)));
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::descriptor("none").digest().to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "many", HOST, 100, &digest);
         let ports = Ports {
             api: Api::new(bounded(server.service_for("controller"), "default")),
@@ -445,12 +447,12 @@ fn checks_lost_in_a_restart_of_the_registry_actor_are_repeated_within_an_interva
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Hang);
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::descriptor("none").digest().to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "many", HOST, 400, &digest);
         // By then the versions know that their checks will take 15 minutes.
         let (sim, ends) =
-            with_failing_registry_actor(server, store, support::options(), (60, Verdict::Panic));
+            with_failing_registry_actor(server, store, test_support::options(), (60, Verdict::Panic));
         while *ends.lock().unwrap() < 60 {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
@@ -468,8 +470,8 @@ fn an_annotated_version_is_checked_before_waiting_ones() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::None);
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::descriptor("none").digest().to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "many", HOST, 600, &digest);
         let sim = Simulation::over(server, store, once());
         sim.until("some versions have been checked", |_| log.lock().unwrap().len() >= 30).await;
@@ -487,9 +489,9 @@ fn an_annotated_version_is_checked_before_waiting_ones() {
 fn a_panicking_check_counts_as_an_error_and_is_repeated() {
     on_paused_time(|| async {
         let (server, store) = servers();
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::push(&store, REPOSITORY, "content").await;
-        scene::install(&server, scene::version("v", HOST, digest.as_str()));
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::push(&store, REPOSITORY, "content").await;
+        availability::install(&server, availability::version("v", HOST, digest.as_str()));
         let hit = Arc::new(Mutex::new(false));
         let hook = {
             let hit = hit.clone();
@@ -500,7 +502,8 @@ fn a_panicking_check_counts_as_an_error_and_is_repeated() {
             }
         };
         let spawner = object_actors::Spawner::hooked(Arc::new(hook));
-        let running = support::start_hooked(&server, &store, support::options(), "controller", spawner);
+        let running =
+            test_support::start_hooked(&server, &store, test_support::options(), "controller", spawner);
         let client = server.client("default");
         let sim = Simulation { server, store, client, running };
         sim.until("the failed check is reported", |sim| reason(&sim.server, "v") == "RegistryUnreachable")
@@ -516,8 +519,8 @@ fn invalid_versions_are_reported_and_checked_at_most_once_per_interval() {
         let (server, store) = servers();
         let log =
             watch(&store, |repository| if repository.starts_with("cut") { Fault::Cut } else { Fault::None });
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::push(&store, REPOSITORY, "content").await.to_string();
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::push(&store, REPOSITORY, "content").await.to_string();
         let rows = [
             ("no-digest", json!({ "digest": "latest" }), "NoDigest", "\"latest\" is not a digest"),
             (
@@ -533,19 +536,19 @@ fn invalid_versions_are_reported_and_checked_at_most_once_per_interval() {
             ("cut", json!({ "namespace": "cut" }), "RegistryUnreachable", "the connection broke"),
         ];
         for (name, change, ..) in &rows {
-            let mut version = scene::version(name, HOST, &digest);
+            let mut version = availability::version(name, HOST, &digest);
             for (field, value) in change.as_object().unwrap() {
                 version["spec"][field] = value.clone();
             }
-            scene::install(&server, version);
+            availability::install(&server, version);
         }
-        let sim = Simulation::over(server, store, support::without_passivation());
+        let sim = Simulation::over(server, store, test_support::without_passivation());
         sim.until("all versions have a condition", |sim| {
             rows.iter().all(|(name, ..)| !reason(&sim.server, name).is_empty())
         })
         .await;
         for (name, _, wanted, says) in &rows {
-            let (_, reason, message) = scene::available(&sim.server, name).unwrap();
+            let (_, reason, message) = availability::available(&sim.server, name).unwrap();
             assert_eq!(reason, *wanted, "{name}: {message}");
             assert!(message.contains(says), "{name}: {message}");
         }
@@ -586,7 +589,7 @@ fn versions_that_need_no_check_use_no_tokens() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Hang);
-        let digest = scene::descriptor("none").digest().to_string();
+        let digest = availability::descriptor("none").digest().to_string();
         install_versions(&server, "nowhere", "nowhere.example", 50, &digest);
         install_versions(&server, "none", HOST, 50, "");
         let sim = Simulation::over(server, store, once());
@@ -598,7 +601,7 @@ fn versions_that_need_no_check_use_no_tokens() {
         .await;
         let checks = current(&sim);
         assert_eq!((free_tokens(&sim), checks.queued, checks.running.len()), (20, 0, 0));
-        scene::install(&sim.server, scene::registry("nowhere", "nowhere.example"));
+        availability::install(&sim.server, availability::registry("nowhere", "nowhere.example"));
         sim.until("four checks run", |_| log.lock().unwrap().len() == 4).await;
         let checks = current(&sim);
         assert!(free_tokens(&sim) < 20, "{checks:?}");
@@ -612,15 +615,15 @@ fn a_check_times_out_after_ten_seconds_in_total() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Latency(Duration::from_secs(15)));
-        scene::install(&server, scene::registry("r", HOST));
-        let digest = scene::push(&store, REPOSITORY, "content").await;
-        scene::install(&server, scene::version("v", HOST, digest.as_str()));
+        availability::install(&server, availability::registry("r", HOST));
+        let digest = availability::push(&store, REPOSITORY, "content").await;
+        availability::install(&server, availability::version("v", HOST, digest.as_str()));
         let began = Instant::now();
         let sim = Simulation::over(server, store, once());
         sim.until("the check has arrived", |_| !log.lock().unwrap().is_empty()).await;
         let asked = log.lock().unwrap()[0].0;
         sim.until("the version has a condition", |sim| !reason(&sim.server, "v").is_empty()).await;
-        let (_, said, message) = scene::available(&sim.server, "v").unwrap();
+        let (_, said, message) = availability::available(&sim.server, "v").unwrap();
         assert_eq!(said, "RegistryUnreachable");
         assert!(message.contains("no answer within 10 s"), "{message}");
         let took = began.elapsed().saturating_sub(asked);

@@ -19,12 +19,11 @@ use serde_json::json;
 use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root::{self, Running};
 use solar_controller::adapters::kubernetes::{Api, bounded};
+use test_support::availability::{self, NAMESPACE, REPOSITORY, available};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
-
-use crate::scene::{self, NAMESPACE, REPOSITORY, available};
 
 const PATIENCE: Duration = Duration::from_secs(60);
 const PASSWORD: &str = "open-sesame";
@@ -59,7 +58,7 @@ impl Registries {
         for crd in solar_api::crds() {
             server.apply_crd(crd).unwrap();
         }
-        scene::install_component(&server);
+        availability::install_component(&server);
         let mut options = Options { takeover_wait: Duration::ZERO, ..Options::default() };
         // There are no repeated checks during the test, and none of Registries.
         options.availability.interval = Duration::from_secs(24 * 3_600);
@@ -67,7 +66,7 @@ impl Registries {
         let api = Api::new(bounded(server.service_for("controller"), "default"));
         let ports = Ports::of_process(api, &options, ca, Spawner::default()).unwrap();
         let running = root::start(options, ports, Vec::new(), "test");
-        let artifact = scene::descriptor("content");
+        let artifact = availability::descriptor("content");
         Self {
             server,
             running,
@@ -91,11 +90,11 @@ impl Registries {
         change: impl FnOnce(&mut serde_json::Value, &mut serde_json::Value),
     ) -> String {
         let name = format!("v-{}", self.expected.len());
-        let mut registry = scene::registry(&name, host);
-        let mut version = scene::version(&name, host, &self.digest);
+        let mut registry = availability::registry(&name, host);
+        let mut version = availability::version(&name, host, &self.digest);
         change(&mut registry, &mut version);
-        scene::install(&self.server, registry);
-        scene::install(&self.server, version);
+        availability::install(&self.server, registry);
+        availability::install(&self.server, version);
         let says = says.iter().map(|text| (*text).to_owned()).collect();
         self.expected.push((name.clone(), reason, says));
         name
@@ -111,7 +110,7 @@ impl Registries {
     ) -> String {
         let secret = format!("s-{}", self.expected.len());
         let config = json!({ "auths": { host: { "username": "robot", "password": password } } });
-        scene::install(
+        availability::install(
             &self.server,
             json!({
                 "apiVersion": "v1",
@@ -173,7 +172,7 @@ impl Registries {
     /// Starts the embedded registry with the descriptor in it.
     async fn store(&mut self, access: Access, behaviour: Behaviour) -> (String, RegistryStore) {
         let store = RegistryStore::new(Behaviour::default(), Access::Open);
-        let digest = scene::push(&store, REPOSITORY, "content").await;
+        let digest = availability::push(&store, REPOSITORY, "content").await;
         assert_eq!(digest.to_string(), self.digest);
         store.set_access(access);
         store.set_behaviour(behaviour);

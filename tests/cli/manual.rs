@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use solar_controller::cli::Cli;
 use solar_controller::manual::{self, PAGES};
 
-use crate::{run, text};
+use crate::cli::{run, text};
 
 /// The code blocks in one language, each with the name of its page.
 fn blocks(language: &str) -> Vec<(&'static str, String)> {

@@ -8,8 +8,8 @@ use std::path::Path;
 use std::process::{Output, Stdio};
 
 use tempfile::TempDir;
+use test_bed::function_server::{Health, Server};
 
-use super::function_runner::{Health, Server};
 use super::{program, text};
 
 const SERVICE: &str = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web # the server\n";

@@ -3,7 +3,8 @@
 use std::fs;
 use std::path::Path;
 
-use super::function_runner::{Health, Server};
+use test_bed::function_server::{Health, Server};
+
 use super::{Dev, program, text};
 
 /// Runs `package` for the example of `dev`. Returns the last line that it prints, and whether it succeeded.

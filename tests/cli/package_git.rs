@@ -7,8 +7,8 @@ use k8s_openapi::api::core::v1::{Event, Secret};
 use kube::Api;
 use serde_json::{Value, json};
 use solar_api::{PackageRevision, PackageRevisionResources};
+use test_bed::git::GitServer;
 
-use super::git::GitServer;
 use super::{Dev, program, text};
 
 const MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: web\n";

@@ -13,8 +13,8 @@ use oci_registry::image_layout::{self, Inventory, LayoutFile, hex};
 use oci_registry::{Artifact, Blob, Credentials, Digest, Endpoint, Reference};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+use test_support::published::{Published, chart};
 
-use super::published::{Published, chart};
 use super::{Dev, program, text};
 
 const PASSWORD: &str = "open-sesame";

@@ -14,8 +14,8 @@ use solar_controller::telemetry::LogFormat;
 use test_bed::{ADMIN, Cluster};
 use tokio::time::Instant;
 
-use crate::flux::post;
-use crate::helm::{Helm, documents};
+use crate::consumers::flux::post;
+use crate::consumers::helm::{Helm, documents};
 
 const RELEASE: [&str; 4] = ["solar-controller", "--namespace", "solar-system", "--create-namespace"];
 const INSTANCE: &str = "app.kubernetes.io/instance";

@@ -2,10 +2,10 @@
 
 use oci_registry::Blob;
 use serde_json::json;
+use test_support::components::{chart, local, package, resource, values};
+use test_support::fixtures::HOST;
 
-use crate::components::{chart, local, package, resource, values};
-use crate::fixtures::HOST;
-use crate::story::{Story, WORKLOAD};
+use crate::consumers::story::{Story, WORKLOAD};
 
 #[test]
 fn plain_charts_and_local_blobs_of_both_kinds_are_installed() {

@@ -10,8 +10,8 @@ use serde_json::{Value, json};
 use test_bed::{Cluster, Process, free_port, wait_until};
 use tokio::sync::OnceCell;
 
-use crate::helm::{Helm, documents};
-use crate::kubectl::Installation;
+use crate::consumers::helm::{Helm, documents};
+use crate::consumers::kubectl::Installation;
 
 /// A client for the shared API server with Flux's CRDs. Returns `None` if a binary is missing.
 pub async fn cluster() -> Option<Client> {

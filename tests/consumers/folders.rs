@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use test_support::fixtures::HOST;
+use test_support::repository::{Repository, config_map};
 
-use crate::fixtures::HOST;
-use crate::repository::{Repository, config_map};
-use crate::story::Story;
+use crate::consumers::story::Story;
 
 struct Team {
     story: Story,
@@ -27,8 +27,8 @@ impl Team {
     fn name(&self, name: &str, more: &Value) {
         let mut spec = json!({ "chart": { "url": format!("file://../{name}") }, "targetSelector": {}, "targetNamespace": self.story.apps() });
         json_patch::merge(&mut spec, more);
-        let release =
-            crate::repository::release(name, spec).replace(r#""fleet""#, &format!("{:?}", self.namespace));
+        let release = test_support::repository::release(name, spec)
+            .replace(r#""fleet""#, &format!("{:?}", self.namespace));
         self.repository.write(&format!("fleet/{name}.yaml"), release);
     }
 

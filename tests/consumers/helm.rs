@@ -7,10 +7,10 @@ use std::process::Command;
 use oci_registry::{Artifact, Endpoint, HttpOptions, RegistryClient};
 use serde_json::{Value, json};
 use solar_render::{RenderedChart, render_bootstrap, render_release};
+use test_bed::charts;
 use test_bed::{Generation, Registry};
 
-use crate::charts;
-use crate::flux;
+use crate::consumers::flux;
 
 /// One chart of every kind, with a name.
 fn kinds() -> Vec<(&'static str, RenderedChart)> {

@@ -12,9 +12,9 @@ use oci_registry::{HttpOptions, RegistryClient};
 use serde_json::{Value, json};
 use solar_controller::cli::dev::push_descriptor;
 use test_bed::{ADMIN, Cluster, DEADLINE, EXAMPLE_USERS, Generation, Guarded, Process, Registry, wait_until};
+use test_support::program::assert_no_secrets;
 
-use crate::program::assert_no_secrets;
-use crate::readme;
+use crate::consumers::readme;
 
 const EXAMPLES: [&str; 4] =
     ["01-platform.yaml", "02-releases.yaml", "03-targets.yaml", "04-descriptors.yaml"];

@@ -6,10 +6,11 @@ use std::process::Command;
 use serde_json::{Value, json};
 use solar_api::ReleaseConfig;
 use solar_render::render_release;
+use test_bed::charts;
 use test_bed::{ADMIN, Cluster};
 
-use crate::helm::Helm;
-use crate::{charts, flux};
+use crate::consumers::flux;
+use crate::consumers::helm::Helm;
 
 const WORKLOAD: &str = "helmrelease/edge-podinfo";
 

@@ -2,9 +2,9 @@
 //! the expected events below hold for both.
 
 use serde_json::json;
+use test_support::fixtures::HOST;
 
-use crate::fixtures::HOST;
-use crate::story::{DEFAULT, Story};
+use crate::consumers::story::{DEFAULT, Story};
 
 const NOTHING: [&str; 0] = [];
 const INSTALLED: &str = "installed bootstrap-app-app";
@@ -269,7 +269,7 @@ fn a_kept_kind_outlives_the_uninstall_that_waits_for_its_upgrade_and_is_adopted_
     assert_eq!(story.install(&with_kinds), [UPGRADED]);
     story.report("edge");
     story.until("a chart lacks the workload", || {
-        let tasks = story.items(&crate::fixtures::collection("RenderTask", "kept-kinds"));
+        let tasks = story.items(&test_support::fixtures::collection("RenderTask", "kept-kinds"));
         tasks.iter().all(|it| it["spec"]["bootstrap"]["input"]["releases"]["app"].is_null())
     });
     assert_eq!(story.follow("edge"), ["uninstalled bootstrap-app-app: removed"]);

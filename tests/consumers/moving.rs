@@ -3,9 +3,9 @@
 
 use serde_json::{Value, json};
 use test_bed::Behaviour;
+use test_support::fixtures::HOST;
 
-use crate::fixtures::HOST;
-use crate::story::Story;
+use crate::consumers::story::Story;
 
 const NOTHING: [&str; 0] = [];
 

@@ -2,10 +2,10 @@
 
 use http::Method;
 use serde_json::{Value, json};
+use test_bed::git::GitServer;
+use test_support::fixtures::HOST;
 
-use crate::fixtures::HOST;
-use crate::git::GitServer;
-use crate::story::Story;
+use crate::consumers::story::Story;
 
 const KPTFILE: &str = "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: web\npipeline:\n  mutators:\n  - image: \
                        set-labels:latest\n    configMap:\n      from: package\n";

@@ -5,7 +5,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 use test_bed::Behaviour;
 
-use crate::story::Story;
+use crate::consumers::story::Story;
 
 fn with_release(namespace: &'static str) -> Option<Story> {
     let story = Story::new(namespace)?;

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use test_support::fixtures::HOST;
+use test_support::repository::{Repository, config_map, object};
 
-use crate::fixtures::HOST;
-use crate::repository::{Repository, config_map, object};
-use crate::story::Story;
+use crate::consumers::story::Story;
 
 const NAMESPACE: &str = "review";
 

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::story::Story;
+use crate::consumers::story::Story;
 
 #[test]
 fn values_from_a_target_keep_their_types() {

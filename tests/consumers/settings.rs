@@ -3,9 +3,9 @@
 use http::Method;
 use serde_json::{Value, json};
 use test_bed::{Behaviour, Generation, Process, Registry};
+use test_support::fixtures::collection;
 
-use crate::fixtures::collection;
-use crate::story::{Story, crd};
+use crate::consumers::story::{Story, crd};
 
 /// The HelmReleases of the Release `web`.
 const MIDDLE: &str = "bootstrap-app";

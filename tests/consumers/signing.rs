@@ -4,10 +4,10 @@ use std::process::Output;
 
 use oci_embedded::{RegistryOperation, RegistryStore};
 use serde_json::{Value, json};
+use test_support::signing::{signing_secret, signs};
 use tokio::net::TcpListener;
 
-use crate::flux::Edge;
-use crate::signatures::{signing_secret, signs};
+use crate::consumers::flux::Edge;
 
 impl Edge {
     fn patch(&self, namespace: &str, object: &str, patch: &Value) {
@@ -15,7 +15,7 @@ impl Edge {
     }
 
     fn run(&self, verb: &str, flags: &[&str]) -> Output {
-        let mut command = crate::program::program();
+        let mut command = test_support::program::program();
         command.args([verb, "fleet/edge", "--flux-namespace=edge", "--interval=1s"]).args(flags);
         command.arg("--kubeconfig").arg(&self.installation.kubeconfig).output().unwrap()
     }

@@ -16,11 +16,11 @@ use http::Method;
 use oci_registry::{Endpoint, HttpOptions, RegistryClient};
 use serde_json::{Value, json};
 use test_bed::{ADMIN, Behaviour, Cluster, Generation, Process, Registry, free_port, wait_until};
+use test_support::fixtures::{self, HOST, Objects, collection};
 use tokio::runtime::Runtime;
 
-use crate::fixtures::{self, HOST, Objects, collection};
-use crate::flux;
-use crate::helm::{Helm, documents};
+use crate::consumers::flux;
+use crate::consumers::helm::{Helm, documents};
 
 /// The template that each workload chart renders in any case. It has no namespace, as in most charts.
 pub const WORKLOAD: &str = r#"{{- if .Values.broken }}{{ fail "broken on purpose" }}{{ end }}
@@ -354,9 +354,9 @@ impl Story {
     }
 
     /// Runs `push` as a user of the registry.
-    pub fn publish<T>(&self, push: impl AsyncFnOnce(&crate::components::Publisher) -> T) -> T {
+    pub fn publish<T>(&self, push: impl AsyncFnOnce(&test_support::components::Publisher) -> T) -> T {
         let Remote { runtime, client, endpoint, .. } = &self.remote;
-        runtime.block_on(push(&crate::components::Publisher {
+        runtime.block_on(push(&test_support::components::Publisher {
             client: client.clone(),
             endpoint: endpoint.clone(),
         }))
@@ -590,7 +590,7 @@ impl Story {
 
     /// Creates the objects that `bootstrap` prints for `target`. `source` is merged into the spec of the OCIRepository.
     pub fn apply_bootstrap(&self, target: &str, source: &Value) {
-        let mut command = crate::program::program();
+        let mut command = test_support::program::program();
         command.args([
             "bootstrap",
             &format!("{}/{target}", self.namespace),
@@ -654,7 +654,7 @@ impl Story {
 
     /// Runs a command of the program for the namespace, and returns its output.
     pub fn solar(&self, arguments: &[&str]) -> String {
-        let mut command = crate::program::program();
+        let mut command = test_support::program::program();
         command.args(arguments).args(["-n", self.namespace, "--flux-namespace", self.namespace]);
         let printed =
             command.arg("--kubeconfig").arg(self.servers.cluster.kubeconfig(ADMIN)).output().unwrap();
@@ -663,7 +663,11 @@ impl Story {
     }
 
     /// Runs a line of a pipeline in `repository`, with access to the cluster and the registry. Returns its exit code and output.
-    pub fn pipeline(&self, repository: &crate::repository::Repository, line: &str) -> (Option<i32>, String) {
+    pub fn pipeline(
+        &self,
+        repository: &test_support::repository::Repository,
+        line: &str,
+    ) -> (Option<i32>, String) {
         let mut command = repository.command("bash");
         command
             .args(["-o", "pipefail", "-c", line])
@@ -683,7 +687,7 @@ impl Story {
         if program == "kubectl" {
             return self.kubectl(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
         }
-        let mut command = crate::program::program();
+        let mut command = test_support::program::program();
         let ran = command
             .args(arguments)
             .arg("--kubeconfig")
@@ -695,7 +699,7 @@ impl Story {
 
     /// Runs `rollout ACTION` for the Release `web`, and returns its exit code and output.
     pub fn rollout(&self, action: &str) -> (Option<i32>, String) {
-        let mut command = crate::program::program();
+        let mut command = test_support::program::program();
         command
             .args(["rollout", action, "web", "-n", self.namespace])
             .args((action == "status").then_some("--timeout=3m"));

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
+use test_support::fixtures::HOST;
+use test_support::repository::Repository;
 
-use crate::fixtures::HOST;
-use crate::repository::Repository;
-use crate::story::Story;
+use crate::consumers::story::Story;
 
 /// What the platforms provide. `gh` and `glab` only record the comment, because there is no server for them.
 const RUNNER: &str = r#"

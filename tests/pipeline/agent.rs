@@ -12,10 +12,9 @@ use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::kubernetes::bounded;
 use solar_controller::agent::{Agent, Connect};
 use solar_core::object::ObjectName;
-
-use crate::flux_objects::{crds, deployment, flux_crds, level, pod, release};
-use crate::scene::pass;
-use crate::support::{object, on_paused_time, test_servers};
+use test_support::flux_objects::{crds, deployment, flux_crds, level, pod, release};
+use test_support::scene::pass;
+use test_support::{object, on_paused_time, test_servers};
 
 /// The embedded API server lacks Pods and the group `apps`, so CRDs in this group stand in for them.
 const APPS: &str = "apps.test";

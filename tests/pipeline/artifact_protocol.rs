@@ -16,13 +16,12 @@ use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::coordinates::Coordinates;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{PushDecision, PushRequest, RENDER_ARTIFACT};
-
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, Traffic, Writes, add_sibling, assert_sibling_lives, delete_target, install_platform,
     install_target, is_ready, kill_and_start, object, pass, ready, ready_checking_tags_every, tag,
     until_all_gone, until_cleanup_fails,
 };
-use crate::support::{REGISTRY, Simulation, on_paused_time, options, start};
+use test_support::{REGISTRY, Simulation, on_paused_time, options, start};
 use tokio::time::Instant;
 
 /// How late a request arrives whose connection was cut: within the 30 s for which it counts as in progress.
@@ -414,7 +413,7 @@ fn the_objects_for_a_tag_are_created_before_its_push_and_deleted_in_reverse_orde
 fn an_artifact_switches_to_the_registry_of_a_remaining_binding_before_the_old_binding_is_deleted() {
     on_paused_time(|| async {
         let sim = ready().await;
-        sim.server.install(crate::scene::registry("fleet", "charts-2", "push")).unwrap();
+        sim.server.install(test_support::scene::registry("fleet", "charts-2", "push")).unwrap();
         install_target(&sim, "two", "charts-2");
         sim.until("both are ready", Simulation::all_ready).await;
         pass(LANDED).await;

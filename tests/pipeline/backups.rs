@@ -4,12 +4,14 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use solar_api::names::{SIMULATE_LABEL, SUSPEND_ANNOTATION};
+use test_support::fleet::{MOMENT, edit, fleet, join, label, replicas};
+use test_support::scene::{HERE, object, pass};
+use test_support::{Simulation, on_paused_time};
 
-use crate::mistakes::{DELAY, TARGETS, add, bind, confirm, having, restart, said, unbind, workload};
-use crate::restore::{KINDS, backed_up, backup, restore};
-use crate::rollouts::fleet::{MOMENT, edit, fleet, join, label, replicas};
-use crate::scene::{HERE, object, pass};
-use crate::support::{Simulation, on_paused_time};
+use crate::pipeline::mistakes::{
+    DELAY, TARGETS, add, bind, confirm, having, restart, said, unbind, workload,
+};
+use crate::pipeline::restore::{KINDS, backed_up, backup, restore};
 
 pub const LABEL: &str = "velero.io/restore-name";
 pub const DAY: Duration = Duration::from_hours(24);

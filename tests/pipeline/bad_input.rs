@@ -4,13 +4,12 @@
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::Access;
 use serde_json::json;
-
-use crate::support::{Simulation, on_paused_time};
+use test_support::{Simulation, on_paused_time};
 
 /// The example objects, edited by `change`.
 fn with_examples(change: impl Fn(&mut serde_json::Value) + Send + 'static) -> Simulation {
     let sim = Simulation::new();
-    for example in solar_controller::cli::dev::examples(crate::support::REGISTRY).unwrap() {
+    for example in solar_controller::cli::dev::examples(test_support::REGISTRY).unwrap() {
         let mut object = serde_json::to_value(&example.object).unwrap();
         change(&mut object);
         sim.server.install(object).unwrap();
@@ -58,7 +57,7 @@ fn install_secret(sim: &Simulation, config: &str) {
 fn a_missing_secret_is_reported_and_creating_it_continues_the_pipeline() {
     on_paused_time(|| async {
         let sim = Simulation::new();
-        for example in solar_controller::cli::dev::examples(crate::support::REGISTRY).unwrap() {
+        for example in solar_controller::cli::dev::examples(test_support::REGISTRY).unwrap() {
             if example.resource.kind != "Secret" {
                 sim.server.install(serde_json::to_value(&example.object).unwrap()).unwrap();
             }
@@ -137,7 +136,7 @@ fn an_entrypoint_that_names_no_resource_is_not_retried_until_the_version_is_corr
 fn a_missing_grant_for_the_registry_is_reported_and_creating_it_continues_the_pipeline() {
     on_paused_time(|| async {
         let sim = Simulation::new();
-        let examples = solar_controller::cli::dev::examples(crate::support::REGISTRY).unwrap();
+        let examples = solar_controller::cli::dev::examples(test_support::REGISTRY).unwrap();
         let mut grant = None;
         for example in examples {
             let object = serde_json::to_value(&example.object).unwrap();
@@ -185,7 +184,7 @@ fn second_registry(secret: &str) -> [serde_json::Value; 4] {
             "platform",
             "other",
             json!({
-                "hostname": crate::support::REGISTRY,
+                "hostname": test_support::REGISTRY,
                 "plainHTTP": true,
                 "solarSecretRef": { "name": "other-push" },
                 "targetPullSecretName": "charts-pull",
@@ -355,7 +354,7 @@ fn a_failed_search_for_earlier_versions_that_is_no_longer_needed_causes_no_busy_
 
 /// Servers whose CRD for Targets has no schema, as an older version might.
 fn simulation_without_target_schema() -> Simulation {
-    let (server, store) = crate::support::test_servers();
+    let (server, store) = test_support::test_servers();
     let anything = json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true });
     for crd in solar_api::crds() {
         let mut crd = serde_json::to_value(crd).unwrap();
@@ -366,7 +365,7 @@ fn simulation_without_target_schema() -> Simulation {
             server.apply_crd(crd).unwrap();
         }
     }
-    Simulation::over(server, store, crate::support::options())
+    Simulation::over(server, store, test_support::options())
 }
 
 #[test]
@@ -402,7 +401,7 @@ fn an_unreadable_object_does_not_stop_other_objects_of_its_kind() {
 #[test]
 fn a_watch_whose_resource_version_is_too_new_lists_again() {
     on_paused_time(|| async {
-        let sim = crate::scene::ready().await;
+        let sim = test_support::scene::ready().await;
         let lists = || sim.server.count_requests(Verb::List, "releases");
         let before = lists();
         let behind = ApiFault::status(504, "Timeout", "Timeout: Too large resource version: 9, current: 1");
@@ -414,7 +413,7 @@ fn a_watch_whose_resource_version_is_too_new_lists_again() {
         sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": 7 } } })).await;
         sim.until("a change is seen again", |sim| {
             let target = sim.server.get_object("Target", "fleet", "one").unwrap();
-            target["status"]["bootstrapVersion"] == 2 && crate::scene::is_ready(sim, "one")
+            target["status"]["bootstrapVersion"] == 2 && test_support::scene::is_ready(sim, "one")
         })
         .await;
         sim.shut_down().await;
@@ -424,9 +423,9 @@ fn a_watch_whose_resource_version_is_too_new_lists_again() {
 #[test]
 fn failing_lists_are_retried_with_backoff() {
     on_paused_time(|| async {
-        let (server, store) = crate::support::test_servers();
+        let (server, store) = test_support::test_servers();
         server.add_fault(FaultRule::new(ApiFault::unavailable()).verb(Verb::List).resource("releases"));
-        let sim = Simulation::over(server, store, crate::support::options());
+        let sim = Simulation::over(server, store, test_support::options());
         sim.install_examples();
         tokio::time::sleep(std::time::Duration::from_secs(600)).await;
         let lists = sim.server.count_requests(Verb::List, "releases");

@@ -6,13 +6,13 @@ use std::time::Duration;
 
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb, WatchFault};
 use serde_json::{Map, Value, json};
-use tokio::time::Instant;
-
-use crate::artifacts::user_artifact;
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, object, pass, ready, tag, until_all_gone,
 };
-use crate::support::{REGISTRY, Simulation, on_paused_time, options, start};
+use test_support::{REGISTRY, Simulation, on_paused_time, options, start};
+use tokio::time::Instant;
+
+use crate::quick::artifacts::user_artifact;
 
 /// Counts the lists for which the API server would read a whole namespace.
 fn count_scans(sim: &Simulation) -> Arc<AtomicUsize> {

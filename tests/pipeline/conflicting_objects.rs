@@ -6,13 +6,13 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultRule, Verb, WatchFault};
 use oci_embedded::RegistryOperation;
 use serde_json::{Value, json};
-
-use crate::artifacts::{user_artifact, user_binding};
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, kill_and_start, pass, ready,
     tag, until_all_gone,
 };
-use crate::support::{REGISTRY, Simulation, on_paused_time, options};
+use test_support::{REGISTRY, Simulation, on_paused_time, options};
+
+use crate::quick::artifacts::{user_artifact, user_binding};
 
 fn name_of(object: &Value) -> String {
     object["metadata"]["name"].as_str().unwrap().to_owned()

@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use kube_embedded::{RequestRecord, Verb};
 use serde_json::{Value, json};
-
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, kill_and_start, object, pass,
     ready, until_all_gone,
 };
-use crate::status_edits::{edits, without_volatile_fields};
-use crate::support::{Simulation, on_paused_time, options};
+use test_support::status_edits::{edits, without_volatile_fields};
+use test_support::{Simulation, on_paused_time, options};
 
 /// Asserts that no requests follow except watches, which reconnect now and then.
 async fn assert_no_more_requests(sim: &Simulation, context: &str) {

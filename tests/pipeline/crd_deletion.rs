@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
-
-use crate::scene::{HERE, pass, ready};
-use crate::support::{Simulation, on_paused_time};
+use test_support::scene::{HERE, pass, ready};
+use test_support::{Simulation, on_paused_time};
 
 pub async fn delete_crd(sim: &Simulation, plural: &str) {
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

@@ -1,9 +1,8 @@
 //! A Profile whose selector has no requirement.
 
 use serde_json::json;
-
-use crate::scene::{object, ready};
-use crate::support::{Simulation, on_paused_time};
+use test_support::scene::{object, ready};
+use test_support::{Simulation, on_paused_time};
 
 #[test]
 fn a_profile_says_that_its_empty_selector_selects_all_targets() {

@@ -6,14 +6,13 @@ use std::time::Duration;
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, Fault, RegistryOperation};
 use serde_json::{Value, json};
-
-use crate::scene::{
+use solar_controller::actors::app::Options;
+use solar_core::interruption;
+use test_support::scene::{
     Traffic, failure, install_platform, install_target, is_ready, kill_and_start, object, pass, ready,
     registry, secret, succeeded, task, until_failed,
 };
-use crate::support::{Simulation, on_paused_time, options};
-use solar_controller::actors::app::Options;
-use solar_core::interruption;
+use test_support::{Simulation, on_paused_time, options};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 /// First and longest backoff, before up to a quarter of jitter is subtracted.
@@ -109,7 +108,7 @@ fn a_push_is_retried_with_backoff_while_the_registry_is_down_and_succeeds_afterw
         let sim = simulation_with_task(|_| {}).await;
         let traffic = Traffic::with_faults(&sim, |_| Fault::Cut);
         let message = until_failed(&sim, "by-hand").await;
-        assert!(message.contains(crate::support::REGISTRY), "{message}");
+        assert!(message.contains(test_support::REGISTRY), "{message}");
         let api_before = calls(&sim);
         pass(HOUR).await;
         let pauses = traffic.pauses();
@@ -233,7 +232,7 @@ fn each_error_of_the_registry_is_reported_with_its_host_and_retried() {
             let sim = simulation_with_task(|_| {}).await;
             sim.store.set_faults(move |_| Fault::status(status, code));
             let message = until_failed(&sim, "by-hand").await;
-            for part in parts.iter().chain(&[crate::support::REGISTRY]) {
+            for part in parts.iter().chain(&[test_support::REGISTRY]) {
                 assert!(message.contains(part), "{status}: {message}");
             }
             sim.store.clear_faults();

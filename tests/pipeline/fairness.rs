@@ -6,10 +6,9 @@ use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::Fault;
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
+use test_support::scene::{install_platform, install_target, is_ready, object, pass};
+use test_support::{Simulation, on_paused_time, options, test_servers};
 use tokio::time::Instant;
-
-use crate::scene::{install_platform, install_target, is_ready, object, pass};
-use crate::support::{Simulation, on_paused_time, options, test_servers};
 
 /// Returns the version in `status.chartURL`.
 fn version(sim: &Simulation, target: &str) -> u32 {

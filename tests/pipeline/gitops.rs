@@ -10,12 +10,12 @@ use solar_controller::actors::app::Options;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::render_task::RENDER_TASK;
 use solar_core::target::TARGET;
-
-use crate::contested_status::{edit, scene};
-use crate::scene::{
+use test_support::scene::{
     HERE, delete_target, install_platform, is_ready, kill_and_start, object, pass, ready, until_all_gone,
 };
-use crate::support::{OUR_KINDS, Simulation, on_paused_time, options, test_servers};
+use test_support::{OUR_KINDS, Simulation, on_paused_time, options, test_servers};
+
+use crate::pipeline::contested_status::{edit, scene};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -83,7 +83,7 @@ fn targets_work_and_report_rejected_releases_without_the_controller_of_release_b
         let controllers = Some([TARGET, RENDER_TASK, RENDER_ARTIFACT].into());
         let sim = Simulation::over(server, store, Options { controllers, ..options() });
         install_platform(&sim);
-        crate::scene::install_target(&sim, "one", "charts");
+        test_support::scene::install_target(&sim, "one", "charts");
         sim.until("the Target is ready", Simulation::all_ready).await;
         sim.server.install(release("a", "web")).unwrap();
         sim.server.install(bind("a", "a")).unwrap();
@@ -191,7 +191,7 @@ fn renaming_a_release_in_any_order_of_steps_never_uninstalls_it() {
             options.target.removal_delay = Duration::from_secs(10);
             let sim = Simulation::over(server, store, options);
             install_platform(&sim);
-            crate::scene::install_target(&sim, "one", "charts");
+            test_support::scene::install_target(&sim, "one", "charts");
             sim.until("the Target is ready", Simulation::all_ready).await;
             let mut steps = ["unbind", "delete", "create", "bind"];
             fastrand::Rng::with_seed(seed).shuffle(&mut steps);
@@ -232,7 +232,7 @@ fn renaming_a_component_version_and_a_target_leaves_only_the_charts_of_the_new_t
             options.target.removal_delay = Duration::from_secs(120);
             let sim = Simulation::over(server, store, options);
             install_platform(&sim);
-            crate::scene::install_target(&sim, "one", "charts");
+            test_support::scene::install_target(&sim, "one", "charts");
             sim.until("the Target is ready", Simulation::all_ready).await;
             let old = sim.server.get_object("ComponentVersion", "fleet", "web-1").unwrap();
             let delete = async || {
@@ -247,7 +247,7 @@ fn renaming_a_component_version_and_a_target_leaves_only_the_charts_of_the_new_t
             sim.server.install(object("ComponentVersion", "fleet", "web", old["spec"].clone())).unwrap();
             let spec = json!({ "spec": { "componentVersionRef": { "name": "web" } } });
             sim.patch("releases", "fleet", "web", spec).await;
-            crate::scene::install_target(&sim, "two", "charts");
+            test_support::scene::install_target(&sim, "two", "charts");
             pass(MINUTE).await;
             if !deletes_first {
                 delete().await;

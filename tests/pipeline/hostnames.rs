@@ -9,12 +9,11 @@ use object_actors::Spawner;
 use oci_embedded::{Access, Behaviour, Fault, Hosts, RegistryOperation, RegistryStore};
 use oci_registry::{Artifact, Credentials, Endpoint, Reference, Transport, TransportError};
 use serde_json::{Value, json};
-
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, pass, secret, tag,
     until_all_gone, until_cleanup_fails, until_namespace_is_gone,
 };
-use crate::support::{REGISTRY, Simulation, object, on_paused_time, options, start_with, test_servers};
+use test_support::{REGISTRY, Simulation, object, on_paused_time, options, start_with, test_servers};
 
 const OUTSIDE: &str = "outside.example:5000";
 

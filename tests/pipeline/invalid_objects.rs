@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tokio::time::Instant;
-
-use crate::backups::{LABEL, OVER_A_DAY};
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, kill_and_start, object, pass,
     ready, registry, until_all_gone,
 };
-use crate::support::{Simulation, on_paused_time, options, test_servers};
+use test_support::{Simulation, on_paused_time, options, test_servers};
+use tokio::time::Instant;
+
+use crate::pipeline::backups::{LABEL, OVER_A_DAY};
 
 /// Long enough for every retry, so that a loop would show.
 const WHILE: Duration = Duration::from_secs(3_600);
@@ -691,7 +691,7 @@ fn a_hostname_may_have_a_scheme_a_trailing_slash_or_a_default_port() {
             sim.server.install(other).unwrap();
             let entry = json!({ "username": "solar", "password": "solar-dev" });
             let config = json!({ "auths": { "127.0.0.1:5000": entry, "charts.example": entry } });
-            let mut secret = crate::scene::secret("fleet", "both", "");
+            let mut secret = test_support::scene::secret("fleet", "both", "");
             secret["stringData"][".dockerconfigjson"] = json!(config.to_string());
             sim.server.install(secret).unwrap();
             install_target(&sim, "two", "other");

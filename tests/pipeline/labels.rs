@@ -1,9 +1,8 @@
 //! `--inherit-labels`.
 
 use serde_json::json;
-
-use crate::scene::{install_platform, is_ready, object};
-use crate::support::{Simulation, on_paused_time, options, test_servers};
+use test_support::scene::{install_platform, is_ready, object};
+use test_support::{Simulation, on_paused_time, options, test_servers};
 
 #[test]
 fn created_objects_have_the_named_labels_of_their_target_or_profile() {

@@ -9,9 +9,8 @@ use solar_controller::actors::app::Options;
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
-
-use crate::scene::{install_platform, install_target, is_ready, object, pass};
-use crate::support::{Simulation, on_paused_time, options, test_servers, without_passivation};
+use test_support::scene::{install_platform, install_target, is_ready, object, pass};
+use test_support::{Simulation, on_paused_time, options, test_servers, without_passivation};
 
 /// Binds `count` releases to the Target `many`, then creates the Target.
 fn install_many(sim: &Simulation, count: usize) {

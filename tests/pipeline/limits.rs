@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use kube_embedded::Verb;
 use serde_json::json;
-
-use crate::scene::{is_ready, pass, ready};
-use crate::support::on_paused_time;
+use test_support::on_paused_time;
+use test_support::scene::{is_ready, pass, ready};
 
 #[test]
 fn oversized_values_and_userdata_stall_the_target_without_a_task_and_keep_its_charts() {

@@ -7,10 +7,9 @@ use oci_embedded::Fault;
 use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::{Cli, Command, confirm_removal};
-
-use crate::rollouts::fleet::{MOMENT, broken, counts, edit, fleet, join, reason, replicas, stages};
-use crate::scene::{HERE, kill_and_start, object, pass};
-use crate::support::{Simulation, on_paused_time, options};
+use test_support::fleet::{MOMENT, broken, counts, edit, fleet, join, reason, replicas, stages};
+use test_support::scene::{HERE, kill_and_start, object, pass};
+use test_support::{Simulation, on_paused_time, options};
 
 pub const TARGETS: [&str; 4] = ["c-1", "r-1", "r-2", "r-3"];
 

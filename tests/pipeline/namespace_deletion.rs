@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use oci_embedded::Access;
 use serde_json::{Value, json};
-
-use crate::scene::{
+use test_support::scene::{
     self, HERE, RELEASE, delete_target, install_platform, install_target, is_ready, object, pass, registry,
     secret, until_namespace_is_gone,
 };
-use crate::support::{OUR_KINDS, REGISTRY, Simulation, on_paused_time, options, test_servers};
+use test_support::{OUR_KINDS, REGISTRY, Simulation, on_paused_time, options, test_servers};
 
 const GROUP: &str = "solar.opendefense.cloud";
 

@@ -7,15 +7,15 @@ use oci_embedded::{Access, RegistryOperation};
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
 use solar_controller::cli::dev::cluster::StoredCharts;
-
-use crate::registry_problems::known_tags;
-use crate::restore::{KINDS, backed_up};
-use crate::scene::{
+use test_support::scene::{
     HERE, delete_target, install_platform, install_target, is_ready, object, pass, secret,
     until_namespace_is_gone,
 };
-use crate::support::{OUR_KINDS, Simulation, on_paused_time, options, start, start_at, test_servers};
-use crate::{tags_of, version};
+use test_support::{OUR_KINDS, Simulation, on_paused_time, options, start, start_at, test_servers};
+
+use crate::pipeline::registry_problems::known_tags;
+use crate::pipeline::restore::{KINDS, backed_up};
+use crate::pipeline::{tags_of, version};
 
 const RELEASES: [&str; 4] = ["api", "db", "queue", "web"];
 const BOOTSTRAP: &str = "fleet/bootstrap-one";

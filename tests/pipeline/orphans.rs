@@ -8,14 +8,14 @@ use oci_embedded::{Access, Fault, RegistryOperation};
 use oci_registry::Reference;
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
-use tokio::time::Instant;
-
-use crate::artifacts::user_binding;
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, Traffic, delete_target, install_platform, install_target, is_ready, kill_and_start,
     object, pass, ready, ready_checking_tags_every, tag, until_all_gone,
 };
-use crate::support::{Simulation, on_paused_time, options};
+use test_support::{Simulation, on_paused_time, options};
+use tokio::time::Instant;
+
+use crate::quick::artifacts::user_binding;
 
 // ---- bindings with other names ----
 
@@ -111,7 +111,7 @@ fn tags_of_targets_deleted_during_a_restart_are_deleted_without_the_grace_period
 
 /// Watches of these resources deliver every event 20 s late.
 fn with_late_watches(resources: &[&str]) -> Simulation {
-    let (server, store) = crate::support::test_servers();
+    let (server, store) = test_support::test_servers();
     let late = WatchFault { delay: Some(Duration::from_secs(20)), ..WatchFault::default() };
     for resource in resources {
         let rule = FaultRule::new(ApiFault::Watch(late)).actor("controller").verb(Verb::Watch);
@@ -262,7 +262,7 @@ fn a_binding_created_after_its_target_was_deleted_is_cleaned_up() {
 #[test]
 fn an_artifact_that_is_bound_while_its_cleanup_is_queued_keeps_its_tag() {
     on_paused_time(|| async {
-        let (server, store) = crate::support::test_servers();
+        let (server, store) = test_support::test_servers();
         let sim = Simulation::over(server, store, Options { max_background_tasks: 1, ..options() });
         sim.store.set_access(Access::Open);
         install_platform(&sim);

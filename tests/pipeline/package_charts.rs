@@ -8,11 +8,11 @@ use oci_registry::{Artifact, Credentials, Endpoint, Reference};
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
 use solar_controller::actors::kinds::all_actors;
+use test_support::components::chart;
+use test_support::scene::{install_platform, install_target, object, pass};
+use test_support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 
-use crate::components::chart;
-use crate::packages::{CONTENTS, REVISIONS, SERVICE};
-use crate::scene::{install_platform, install_target, object, pass};
-use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
+use crate::pipeline::packages::{CONTENTS, REVISIONS, SERVICE};
 
 const REPOSITORY: &str = "solar.components/fleet/chart-shop";
 

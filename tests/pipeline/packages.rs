@@ -17,8 +17,7 @@ use solar_controller::actors::root::{self, Running, State};
 use solar_controller::adapters::kubernetes::Api;
 use solar_controller::http::debug::Debug;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
-
-use crate::support::{PATIENCE, Simulation, on_paused_time, options, ports, test_servers};
+use test_support::{PATIENCE, Simulation, on_paused_time, options, ports, test_servers};
 
 pub const REVISIONS: &str = "/apis/porch.kpt.dev/v1alpha2/namespaces/fleet/packagerevisions";
 pub const CONTENTS: &str = "/apis/porch.kpt.dev/v1alpha1/namespaces/fleet/packagerevisionresources";

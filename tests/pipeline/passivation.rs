@@ -10,9 +10,8 @@ use serde_json::json;
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::release_binding::RELEASE_BINDING;
-
-use crate::scene::{install_platform, install_target, is_ready, pass, ready};
-use crate::support::{Simulation, on_paused_time, options, test_servers};
+use test_support::scene::{install_platform, install_target, is_ready, pass, ready};
+use test_support::{Simulation, on_paused_time, options, test_servers};
 
 /// The objects that have a running actor.
 fn running_actors(sim: &Simulation) -> BTreeSet<ActorKey> {

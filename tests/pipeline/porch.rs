@@ -11,10 +11,10 @@ use kube::client::Body;
 use kube_embedded::{Fault, FaultRule, Server, Verb};
 use serde_json::{Value, json};
 use solar_controller::adapters::kubernetes::{Api, bounded};
+use test_support::on_paused_time;
 use tower::{BoxError, ServiceExt as _};
 
-use crate::packages::{CONTENTS, REVISIONS, SERVICE, Scene, kptfile};
-use crate::support::on_paused_time;
+use crate::pipeline::packages::{CONTENTS, REVISIONS, SERVICE, Scene, kptfile};
 
 /// Plays Porch's API server for the controller: the files cannot be watched, and each change of them makes a render
 /// request.

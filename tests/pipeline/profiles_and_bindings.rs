@@ -8,9 +8,8 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Verb, WatchFault};
 use serde_json::{Value, json};
 use solar_api::names as finalizers;
 use solar_core::object::ObjectName;
-
-use crate::scene::{self, HERE, object};
-use crate::support::{Simulation, on_paused_time, options, test_servers};
+use test_support::scene::{self, HERE, object};
+use test_support::{Simulation, on_paused_time, options, test_servers};
 
 fn has_finalizer(sim: &Simulation, kind: &str, name: &str, finalizer: &str) -> bool {
     let object = sim.server.get_object(kind, "fleet", name).unwrap_or_default();
@@ -394,12 +393,12 @@ fn finalizers_of_other_controllers_are_never_removed() {
 /// A Profile with twenty Targets whose bindings are being created: each create takes three seconds, and the
 /// watch shows it two seconds later. `change` runs in the middle of that.
 async fn with_bindings_being_created(change: impl AsyncFnOnce(&Simulation)) -> Simulation {
-    let (server, store) = crate::support::test_servers();
+    let (server, store) = test_support::test_servers();
     let late = WatchFault { delay: Some(Duration::from_secs(2)), ..WatchFault::default() };
     let late = FaultRule::new(Fault::Watch(late)).verb(Verb::Watch).resource("releasebindings");
     let slow = FaultRule::new(Fault::Delay(Duration::from_secs(3))).verb(Verb::Create);
     server.set_faults(FaultPlan::new().rule(late).rule(slow.resource("releasebindings")));
-    let sim = Simulation::over(server, store, crate::support::options());
+    let sim = Simulation::over(server, store, test_support::options());
     scene::install_platform(&sim);
     for number in 0..20 {
         install_target_in_ring(&sim, &format!("t{number}"), "canary");
@@ -478,7 +477,7 @@ fn a_profile_reports_rejected_bindings_and_what_to_do_until_they_are_accepted() 
             let said_since = since(&sim);
             scene::pass(Duration::from_secs(1_800)).await;
             assert_eq!(since(&sim), said_since);
-            scene::kill_and_start(&mut sim, "controller", "next", crate::support::options());
+            scene::kill_and_start(&mut sim, "controller", "next", test_support::options());
             scene::pass(Duration::from_secs(600)).await;
             assert_eq!(since(&sim), said_since);
             assert!(message(&sim).ends_with("one more Target is affected"), "{}", message(&sim));
@@ -513,7 +512,7 @@ fn restarting_the_controller_does_not_rewrite_the_status_of_a_profile_with_many_
         };
         let before = version(&sim);
         for process in ["next", "one more"] {
-            scene::kill_and_start(&mut sim, "controller", process, crate::support::options());
+            scene::kill_and_start(&mut sim, "controller", process, test_support::options());
             scene::pass(Duration::from_secs(120)).await;
             assert_eq!(version(&sim), before, "{process}");
         }

@@ -11,9 +11,8 @@ use solar_api::names;
 use solar_controller::adapters::kubernetes::Regarding;
 use solar_core::event::NewEvent;
 use solar_core::object::ObjectName;
-
-use crate::scene::{self, HERE, install_platform, install_target, is_ready, object, pass, ready};
-use crate::support::{Simulation, on_paused_time};
+use test_support::scene::{self, HERE, install_platform, install_target, is_ready, object, pass, ready};
+use test_support::{Simulation, on_paused_time};
 
 fn finalizers(sim: &Simulation, kind: &str, namespace: &str, name: &str) -> Vec<String> {
     let object = sim.server.get_object(kind, namespace, name).unwrap_or_default();
@@ -83,7 +82,7 @@ fn objects_that_lost_their_last_reference_while_the_controller_was_down_lose_the
             sim.patch(plural, "fleet", name, json!({ "spec": spec })).await;
         }
         sim.delete(&format!("{HERE}/releases/web")).await;
-        scene::kill_and_start(&mut sim, "controller", "next", crate::support::options());
+        scene::kill_and_start(&mut sim, "controller", "next", test_support::options());
         sim.until("objects without references lose their finalizers", |sim| {
             sim.server.get_object("Release", "fleet", "web").is_none()
                 && !has_finalizer(
@@ -213,7 +212,7 @@ fn each_change_causes_one_event_even_across_a_restart() {
         let before = events(&sim);
         let count = |reason: &str| before.iter().filter(|it| it.starts_with(reason)).count();
         assert_eq!((count("BootstrapReady x1"), before.len()), (1, 1), "{before:?}");
-        scene::kill_and_start(&mut sim, "controller", "next", crate::support::options());
+        scene::kill_and_start(&mut sim, "controller", "next", test_support::options());
         pass(Duration::from_secs(600)).await;
         assert_eq!(events(&sim), before, "no event is repeated");
         install_target(&sim, "two", "charts");
@@ -374,7 +373,7 @@ async fn with_finalizers_of_others() -> (Simulation, InProgress) {
 fn adding_a_finalizer_keeps_concurrent_changes_by_other_clients() {
     on_paused_time(|| async {
         let (mut sim, in_progress) = with_finalizers_of_others().await;
-        sim.running = crate::support::start(&sim.server, &sim.store, crate::support::options(), "controller");
+        sim.running = test_support::start(&sim.server, &sim.store, test_support::options(), "controller");
         let rows = protected_kinds();
         change_finalizers_during_patches(&sim, &in_progress, &rows).await;
         until_finalizers_are(&sim, &rows).await;
@@ -437,7 +436,7 @@ fn a_deleted_object_is_gone_after_its_last_finalizer_even_with_concurrent_change
     on_paused_time(|| async {
         let (mut sim, _) = with_finalizers_of_others().await;
         sim.server.set_faults(FaultPlan::new());
-        sim.running = crate::support::start(&sim.server, &sim.store, crate::support::options(), "controller");
+        sim.running = test_support::start(&sim.server, &sim.store, test_support::options(), "controller");
         sim.until("the Target is ready", |sim| is_ready(sim, "one")).await;
         pass(Duration::from_secs(60)).await;
         let artifact = sim.server.objects("RenderArtifact").next().unwrap();

@@ -7,11 +7,10 @@ use std::time::Duration;
 use oci_embedded::{Fault, RegistryOperation as Op, RequestInfo};
 use oci_registry::{Artifact, Credentials, Endpoint};
 use serde_json::json;
-
-use crate::scene::{
+use test_support::scene::{
     RELEASE, cleanup_failure, delete_target, install_target, is_ready, pass, ready, tag, until_all_gone,
 };
-use crate::support::{REGISTRY, Simulation, on_paused_time};
+use test_support::{REGISTRY, Simulation, on_paused_time};
 
 /// How long each problem lasts.
 const DURATION: Duration = Duration::from_secs(600);

@@ -5,9 +5,8 @@ use std::time::Duration;
 use kube_embedded::Verb;
 use oci_embedded::{Access, Behaviour, DigestDelete, Fault, RegistryOperation as Op};
 use serde_json::json;
-
-use crate::scene::{HERE, install_platform, install_target, object, pass, secret};
-use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
+use test_support::scene::{HERE, install_platform, install_target, object, pass, secret};
+use test_support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 
 /// The Registry `charts`, without a Target. It is checked every hour.
 fn checking() -> Simulation {

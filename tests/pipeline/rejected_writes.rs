@@ -6,13 +6,13 @@ use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, Fault, RegistryOperation};
 use serde_json::{Value, json};
 use solar_core::names;
-
-use crate::artifacts::{user_artifact, user_binding};
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, Traffic, delete_target, install_platform, install_target, is_ready, object, pass, ready,
     tag, until_all_gone,
 };
-use crate::support::{REGISTRY, Simulation, on_paused_time};
+use test_support::{REGISTRY, Simulation, on_paused_time};
+
+use crate::quick::artifacts::{user_artifact, user_binding};
 
 /// Long enough for any repetition to show.
 const WHILE: Duration = Duration::from_secs(600);

@@ -6,11 +6,11 @@ use clap::Parser as _;
 use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::cli::{Cli, Command, confirm_removal, rollout, status};
+use test_support::fleet::{MOMENT, broken, command, counts, edit, fleet, label, replicas, stages};
+use test_support::scene::pass;
+use test_support::{Simulation, on_paused_time};
 
-use crate::mistakes::{DELAY, TARGETS, add, bind, confirm, having, restart, unbind};
-use crate::rollouts::fleet::{MOMENT, broken, command, counts, edit, fleet, label, replicas, stages};
-use crate::scene::pass;
-use crate::support::{Simulation, on_paused_time};
+use crate::pipeline::mistakes::{DELAY, TARGETS, add, bind, confirm, having, restart, unbind};
 
 async fn findings(sim: &Simulation) -> Vec<Value> {
     let Command::Status(args) = Cli::parse_from(["solar-controller", "status", "-o", "json"]).command else {

@@ -13,12 +13,11 @@ use serde_json::{Value, json};
 use solar_api::RenderArtifact;
 use solar_api::names::SUSPEND_ANNOTATION;
 use solar_controller::actors::app::Options;
-
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, kill_and_start, object, pass,
     ready, until_all_gone,
 };
-use crate::support::{Simulation, on_paused_time, options, test_servers};
+use test_support::{Simulation, on_paused_time, options, test_servers};
 
 const MINUTE: Duration = Duration::from_secs(60);
 

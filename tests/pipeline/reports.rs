@@ -15,11 +15,10 @@ use solar_controller::cli::dev::clusters;
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
-
-use crate::scene::{
+use test_support::scene::{
     HERE, delete_target, install_platform, install_target, kill_and_start, object, pass, ready, registry,
 };
-use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers, without_passivation};
+use test_support::{REGISTRY, Simulation, on_paused_time, options, test_servers, without_passivation};
 
 const MOMENT: Duration = Duration::from_secs(3);
 
@@ -669,7 +668,7 @@ fn a_failure_stays_visible_after_a_newer_edit() {
 fn a_chart_that_a_cluster_cannot_fetch_is_checked_and_pushed_again_at_once() {
     on_paused_time(|| async {
         for lost in ["bootstrap-one", "release-web"] {
-            let sim = crate::scene::ready_checking_tags_every(Duration::from_hours(6)).await;
+            let sim = test_support::scene::ready_checking_tags_every(Duration::from_hours(6)).await;
             let (mut report, tags) = (install(&sim, "one"), sim.tags());
             send(&sim, "one", &report).await;
             let (repository, tag) =
@@ -677,7 +676,7 @@ fn a_chart_that_a_cluster_cannot_fetch_is_checked_and_pushed_again_at_once() {
             let login =
                 oci_registry::Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
             let endpoint =
-                oci_registry::Endpoint::anonymous(crate::support::REGISTRY, true).with_credentials(login);
+                oci_registry::Endpoint::anonymous(test_support::REGISTRY, true).with_credentials(login);
             sim.store
                 .client("user")
                 .delete(&endpoint, repository, &oci_registry::Reference::tag(tag))

@@ -14,12 +14,11 @@ use solar_controller::adapters::kubernetes::{Api, bounded};
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
+use test_support::signing::{signing_secret, signs};
+use test_support::{Simulation, on_paused_time, options, ports, start, test_servers};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tower::ServiceExt as _;
-
-use crate::signatures::{signing_secret, signs};
-use crate::support::{Simulation, on_paused_time, options, ports, start, test_servers};
 
 fn target(name: &str) -> serde_json::Value {
     json!({

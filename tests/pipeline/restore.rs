@@ -12,9 +12,10 @@ use oci_embedded::RegistryOperation;
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
 use solar_controller::cli::{Cli, Command, accept_restore};
-
-use crate::scene::{HERE, RELEASE, install_platform, install_target, is_ready, object, pass, until_all_gone};
-use crate::support::{Simulation, api_server, on_paused_time, options, start, test_servers};
+use test_support::scene::{
+    HERE, RELEASE, install_platform, install_target, is_ready, object, pass, until_all_gone,
+};
+use test_support::{Simulation, api_server, on_paused_time, options, start, test_servers};
 
 /// In alphabetical order, as Velero restores them.
 pub const KINDS: [&str; 10] = [
@@ -164,7 +165,7 @@ fn after_restoring_an_old_snapshot_the_next_bootstrap_chart_gets_an_unused_versi
 
 #[test]
 fn a_restore_in_mid_rollout_changes_nothing_until_git_is_applied_and_then_needs_no_command() {
-    use crate::rollouts::fleet::{command, counts, edit, reason, release, replicas, stages};
+    use test_support::fleet::{command, counts, edit, reason, release, replicas, stages};
     on_paused_time(|| async {
         let folder = tempfile::tempdir().unwrap();
         let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
@@ -202,7 +203,7 @@ fn a_restore_in_mid_rollout_changes_nothing_until_git_is_applied_and_then_needs_
 /// The snapshot says that the canary has passed. Only the registry knows that the change was undone afterwards.
 #[test]
 fn a_rollout_from_a_snapshot_does_not_go_on_with_a_revision_that_its_canary_has_left() {
-    use crate::rollouts::fleet::{command, counts, edit, replicas, stages};
+    use test_support::fleet::{command, counts, edit, replicas, stages};
     on_paused_time(|| async {
         let folder = tempfile::tempdir().unwrap();
         let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));

@@ -5,12 +5,12 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultPlan, Verb};
 use serde_json::{Value, json};
 use solar_api::names::SUSPEND_ANNOTATION;
+use test_support::fleet::MOMENT;
+use test_support::scene::{kill_and_start, object, pass};
+use test_support::{Simulation, on_paused_time, options};
 
-use crate::backups::{DAY, LABEL, OVER_A_DAY, overwrite, ring, with_database};
-use crate::mistakes::{DELAY, TARGETS, add, confirm, having, restart, said, unbind};
-use crate::rollouts::fleet::MOMENT;
-use crate::scene::{kill_and_start, object, pass};
-use crate::support::{Simulation, on_paused_time, options};
+use crate::pipeline::backups::{DAY, LABEL, OVER_A_DAY, overwrite, ring, with_database};
+use crate::pipeline::mistakes::{DELAY, TARGETS, add, confirm, having, restart, said, unbind};
 
 const HOUR: Duration = Duration::from_hours(1);
 const KINDS: [&str; 5] = ["Target", "Release", "ReleaseBinding", "Profile", "ReferenceGrant"];

@@ -7,9 +7,8 @@ use serde_json::{Value, json};
 use solar_api::names::{CONFIRM_REMOVAL_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_controller::agent;
 use solar_core::object::ObjectName;
-
-use crate::scene::{HERE, kill_and_start, object, pass, ready};
-use crate::support::{Simulation, on_paused_time, options};
+use test_support::scene::{HERE, kill_and_start, object, pass, ready};
+use test_support::{Simulation, on_paused_time, options};
 
 /// Longer than every delay, and shorter than the time after which a cluster counts as silent.
 const LONG: Duration = Duration::from_mins(3);
@@ -390,7 +389,7 @@ fn a_wrong_setting_or_a_new_name_changes_no_chart() {
 
 #[test]
 fn settings_pass_through_the_stages_and_are_undone() {
-    use crate::rollouts::fleet::{command, edit, fleet, release, stages};
+    use test_support::fleet::{command, edit, fleet, release, stages};
     on_paused_time(|| async {
         let sim = fleet(&["c-1", "r-1"]).await;
         let timeouts = |sim: &Simulation| {

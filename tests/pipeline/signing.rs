@@ -6,13 +6,12 @@ use std::time::Duration;
 use oci_embedded::{Behaviour, Fault, RegistryOperation};
 use oci_registry::{Blob, Digest, Endpoint, MANIFEST_MEDIA_TYPE, Reference};
 use serde_json::{Value, json};
-
-use crate::scene::{
+use test_support::scene::{
     delete_target, install_platform, install_target, is_ready, object, pass, ready,
     ready_checking_tags_every, until_all_gone,
 };
-use crate::signatures::{certificates, index_tag, signers, signing_secret, signs};
-use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
+use test_support::signing::{certificates, index_tag, signers, signing_secret, signs};
+use test_support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 
 const BOOTSTRAPS: &str = "fleet/bootstrap-one";
 const MINUTE: Duration = Duration::from_secs(60);

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use serde_json::json;
+use test_support::scene::{kill_and_start, pass, ready, tag};
+use test_support::{Simulation, on_paused_time, options};
 
-use crate::crd_deletion::delete_crd;
-use crate::scene::{kill_and_start, pass, ready, tag};
-use crate::support::{Simulation, on_paused_time, options};
+use crate::pipeline::crd_deletion::delete_crd;
 
 /// Changes the Release while no controller runs, and starts another one.
 async fn restart_after_an_edit(sim: &mut Simulation) {

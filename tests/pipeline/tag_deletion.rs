@@ -8,13 +8,12 @@ use kube_embedded::{Fault as ApiFault, FaultRule, Verb};
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation};
 use oci_registry::{Artifact, Digest, Endpoint, Reference};
 use serde_json::json;
-
-use crate::scene::{
+use test_support::scene::{
     HERE, RELEASE, Traffic, add_sibling, assert_sibling_lives, cleanup_failure, delete_target,
     install_platform, install_target, is_ready, kill_and_start, pass, ready, registry, secret, tag,
     until_all_gone, until_cleanup_fails,
 };
-use crate::support::{Simulation, on_paused_time, options};
+use test_support::{Simulation, on_paused_time, options};
 
 /// The longest time until the next attempt after a registry has refused a deletion.
 const RETRY_AFTER_REFUSAL: Duration = Duration::from_secs(3_600);
@@ -428,7 +427,7 @@ fn a_tag_with_content_of_another_client_is_kept_and_reported_with_both_digests()
 
 async fn push_as_user(sim: &Simulation, tag: &str, artifact: &Artifact) -> Digest {
     let handle = sim.store.client("a person");
-    let endpoint = Endpoint::anonymous(crate::support::REGISTRY, true);
+    let endpoint = Endpoint::anonymous(test_support::REGISTRY, true);
     handle.push(&endpoint, RELEASE, tag, artifact).await.unwrap()
 }
 

@@ -12,14 +12,14 @@ use solar_controller::actors::app::Options;
 use solar_controller::actors::root::State;
 use solar_controller::adapters::leader_only::{LeaderOnly, Writes};
 use solar_controller::adapters::leadership::Leadership;
-use tokio::time::Instant;
-
-use crate::artifacts::{user_artifact, user_binding};
-use crate::scene::{
+use test_support::scene::{
     HERE, Traffic, delete_target, install_platform, install_target, is_ready, kill_and_start, object, pass,
     ready, secret, tag,
 };
-use crate::support::{REGISTRY, Simulation, on_paused_time, options};
+use test_support::{REGISTRY, Simulation, on_paused_time, options};
+use tokio::time::Instant;
+
+use crate::quick::artifacts::{user_artifact, user_binding};
 
 /// The longest that "at once" may take.
 const AT_ONCE: Duration = Duration::from_secs(5);

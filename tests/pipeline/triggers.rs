@@ -8,9 +8,8 @@ use serde_json::{Value, json};
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
-
-use crate::scene::{object, pass, registry, secret};
-use crate::support::{Simulation, on_paused_time, test_servers, without_passivation};
+use test_support::scene::{object, pass, registry, secret};
+use test_support::{Simulation, on_paused_time, test_servers, without_passivation};
 
 const GROUP: &str = "solar.opendefense.cloud";
 const HOST_2: &str = "127.0.0.2:5000";

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use kube_embedded::Verb;
 use serde_json::{Value, json};
+use test_support::scene::{HERE, install_platform, install_target, is_ready, kill_and_start, object, pass};
+use test_support::{Simulation, on_paused_time, options};
 
-use crate::invalid_objects::without_schema;
-use crate::scene::{HERE, install_platform, install_target, is_ready, kill_and_start, object, pass};
-use crate::support::{Simulation, on_paused_time, options};
+use crate::pipeline::invalid_objects::without_schema;
 
 /// Returns status, reason and message of a condition.
 fn said(sim: &Simulation, kind: &str, name: &str, type_: &str) -> String {

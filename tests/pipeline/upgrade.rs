@@ -12,10 +12,9 @@ use oci_embedded::{Access, RegistryStore};
 use oci_registry::Endpoint;
 use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
-
-use crate::fixtures::{self, FLEETS, HOST, Objects};
-use crate::scene::{object, pass};
-use crate::support::{Simulation, on_paused_time, options, test_servers};
+use test_support::fixtures::{self, FLEETS, HOST, Objects};
+use test_support::scene::{object, pass};
+use test_support::{Simulation, on_paused_time, options, test_servers};
 
 const TARGETS: [&str; 2] = ["edge-1", "edge-2"];
 const NOTHING: [&str; 0] = [];

@@ -11,9 +11,8 @@ use oci_registry::Digest;
 use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::StoredCharts;
 use solar_core::layout;
-
-use crate::scene::{HERE, install_platform, install_target, is_ready, kill_and_start, object, pass};
-use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
+use test_support::scene::{HERE, install_platform, install_target, is_ready, kill_and_start, object, pass};
+use test_support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 
 const NOTHING: [&str; 0] = [];
 const UPGRADED: [&str; 1] = ["upgraded bootstrap-web-web"];

@@ -15,9 +15,9 @@ use solar_controller::cli::{Cli, Command, status, trace};
 use solar_controller::http::debug::Debug;
 use solar_explain::OBSTACLES;
 use solar_fleet::Source;
+use test_support::{OUR_KINDS, REGISTRY, Simulation, object, on_paused_time, test_servers};
 
-use crate::docs_pages::constants;
-use crate::support::{self, OUR_KINDS, REGISTRY, Simulation, object, on_paused_time, test_servers};
+use crate::run::docs_pages::constants;
 
 const API: &str = "/apis/solar.opendefense.cloud/v1alpha1/namespaces";
 const HOLD: &str = "backup.example.com/hold";
@@ -44,7 +44,7 @@ async fn debug_page(sim: &Simulation, path: &str) -> Value {
 async fn freeze(sim: Simulation) -> Simulation {
     let (server, store) = (sim.server.clone(), sim.store.clone());
     sim.shut_down().await;
-    Simulation::over(server, store, Options { standby: true, ..support::options() })
+    Simulation::over(server, store, Options { standby: true, ..test_support::options() })
 }
 
 /// Gives every condition of every object this message.
@@ -216,7 +216,8 @@ fn all_name(
     on_paused_time(move || async move {
         let (server, store) = test_servers();
         let registry_check_interval = Some(Duration::from_hours(1));
-        let sim = Simulation::over(server, store, Options { registry_check_interval, ..support::options() });
+        let sim =
+            Simulation::over(server, store, Options { registry_check_interval, ..test_support::options() });
         sim.install_examples();
         sim.until("all Targets are ready", Simulation::all_ready).await;
         fault(&sim).await;
@@ -434,7 +435,7 @@ fn an_object_cannot_be_parsed() {
     });
     on_paused_time(|| async {
         let (server, store) = test_servers();
-        let sim = Simulation::over(server, store, support::options());
+        let sim = Simulation::over(server, store, test_support::options());
         sim.install_examples();
         sim.until("all Targets are ready", Simulation::all_ready).await;
         make_unreadable(&sim, "targets", "lab", "formerNames").await;
@@ -560,7 +561,7 @@ fn a_cluster_cannot_fetch_a_private_chart_without_a_registry_binding() {
 #[test]
 fn a_missing_registry_binding_is_not_blamed_on_the_host() {
     on_paused_time(|| async {
-        let ((server, store), mut options) = (test_servers(), support::options());
+        let ((server, store), mut options) = (test_servers(), test_support::options());
         options.target.strict = true;
         let sim = Simulation::over(server, store, options);
         sim.install_examples();

@@ -29,30 +29,12 @@ use solar_core::lease::LeaseTimes;
 use solar_core::object::ObjectName;
 use solar_core::protection::COMPONENT_PROTECTION;
 use solar_core::target::{CachedTarget, TARGET};
+use test_support::debug_pages::{ask, get, text};
+use test_support::program::assert_no_secrets;
+use test_support::{OUR_KINDS, REGISTRY, Simulation, object, on_paused_time, test_servers};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-
-use crate::program::assert_no_secrets;
-use crate::support::{self, OUR_KINDS, REGISTRY, Simulation, object, on_paused_time, test_servers};
-
-/// Returns status and text of a page.
-async fn get(running: &Running, path: &str) -> (u16, String) {
-    let debug = Debug { running: running.clone(), metrics: None, flags: "the flags".into() };
-    let page = debug.page(&path.parse().unwrap(), &HeaderMap::new()).await;
-    page.map_or((404, String::new()), |page| (page.status.as_u16(), page.text))
-}
-
-async fn text(running: &Running, path: &str) -> String {
-    let (status, text) = get(running, path).await;
-    assert_eq!(status, 200, "{path}: {text}");
-    text
-}
-
-async fn ask(running: &Running, query: &str) -> Value {
-    let path = format!("/debug/actors?format=json&{query}");
-    serde_json::from_str(&text(running, &path).await).unwrap()
-}
 
 /// The only actor that matches a query.
 async fn one(running: &Running, query: &str) -> Value {
@@ -229,7 +211,7 @@ fn a_process_on_standby_has_no_queue() {
         let recorder = PrometheusBuilder::new().build_recorder();
         let _recording = metrics::set_default_local_recorder(&recorder);
         let (server, store) = test_servers();
-        let sim = Simulation::over(server, store, Options { standby: true, ..support::options() });
+        let sim = Simulation::over(server, store, Options { standby: true, ..test_support::options() });
         sim.install_examples();
         let is_queued = |sim: &Simulation| !sim.running.app.actors.limiter_state().queued.is_empty();
         sim.until("actors are queued", is_queued).await;
@@ -257,35 +239,6 @@ fn a_registry_that_does_not_delete_tags_is_a_problem() {
         let overview = text(&sim.running, "/debug").await;
         assert!(overview.contains(&format!(" for registry host {REGISTRY}\n")), "{overview}");
         assert!(overview.contains("does not support deletion"), "{overview}");
-        sim.shut_down().await;
-    });
-}
-
-/// Neither copies the keys of all actors, nor the names of their objects.
-#[test]
-fn the_pages_allocate_nothing_for_each_actor() {
-    on_paused_time(|| async {
-        let (server, store) = test_servers();
-        let sim = Simulation::over(server, store, support::without_passivation());
-        let allocated = |path: &str| {
-            let read = || text(&sim.running, path).now_or_never().expect("the page waits for nothing");
-            allocation_counter::measure(|| drop(read())).bytes_total
-        };
-        let mut bytes = Vec::new();
-        for actors in [1_000, 10_000] {
-            for number in 0..actors {
-                let object = ObjectName::new("fleet", format!("component-{number}"));
-                let key = ActorKey::new(COMPONENT_PROTECTION, object);
-                sim.running.app.actors.wake(&key, ReconcileReason::Change);
-            }
-            sim.until("all actors are idle", |sim| sim.running.app.actors.busy() == 0).await;
-            assert_eq!(ask(&sim.running, "limit=0").await["matching"], actors);
-            bytes.push(["/debug", "/debug/actors"].map(allocated));
-        }
-        for (few, many) in bytes[0].into_iter().zip(bytes[1]) {
-            // A copy of the keys alone takes 32 bytes for each actor.
-            assert!(many < few + 9_000 * 16, "{bytes:?}");
-        }
         sim.shut_down().await;
     });
 }
@@ -369,7 +322,8 @@ fn every_object_with_a_problem_is_listed_and_its_story_has_the_cause() {
     on_paused_time(|| async {
         let (server, store) = test_servers();
         let registry_check_interval = Some(Duration::from_hours(1));
-        let sim = Simulation::over(server, store, Options { registry_check_interval, ..support::options() });
+        let sim =
+            Simulation::over(server, store, Options { registry_check_interval, ..test_support::options() });
         sim.install_examples();
         sim.until("all Targets are ready", Simulation::all_ready).await;
         let bound = json!({ "targetRef": { "name": "none" }, "releaseRef": { "name": "gone" } });
@@ -456,12 +410,15 @@ fn explain_lists_the_next_steps_of_every_actor() {
         }
         // On standby, all steps are still to be taken.
         let controllers = Some(kinds::all_actors());
-        let options = Options { controllers, standby: true, ..support::options() };
+        let options = Options { controllers, standby: true, ..test_support::options() };
         let sim = Simulation::over(server, store, options);
         sim.install_examples();
-        for object in
-            more_objects().into_iter().chain([support::object("TargetReport", "fleet", "none", json!({}))])
-        {
+        for object in more_objects().into_iter().chain([test_support::object(
+            "TargetReport",
+            "fleet",
+            "none",
+            json!({}),
+        )]) {
             sim.server.install(object).unwrap();
         }
         for (plural, finalizer) in [("profiles", PROFILE_FINALIZER), ("releases", RELEASE_REF_FINALIZER)] {
@@ -581,8 +538,12 @@ fn a_process_on_standby_names_the_leader() {
                 "spec": { "holderIdentity": "pod-a_0123", "leaseDurationSeconds": 15 },
             }))
             .unwrap();
-        let running =
-            support::start(&server, &store, Options { standby: true, ..support::options() }, "controller");
+        let running = test_support::start(
+            &server,
+            &store,
+            Options { standby: true, ..test_support::options() },
+            "controller",
+        );
         let lease = LeaseName { namespace: "system".to_owned(), name: "controller".to_owned() };
         let times = LeaseTimes {
             duration: Duration::from_secs(15),

@@ -3,8 +3,7 @@
 use std::net::TcpListener;
 
 use test_bed::wait_until;
-
-use crate::program::{Program, get, program};
+use test_support::program::{Program, get, program};
 
 #[test]
 fn the_controller_starts_although_its_default_ports_are_taken() {

@@ -17,10 +17,9 @@ use solar_controller::adapters::kubernetes::{Elector, LeaseName, bounded};
 use solar_controller::adapters::leadership::Leadership;
 use solar_controller::adapters::rng;
 use solar_core::lease::LeaseTimes;
+use test_support::on_paused_time;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-
-use crate::support::on_paused_time;
 
 const TIMES: LeaseTimes = LeaseTimes {
     duration: Duration::from_secs(15),

@@ -7,9 +7,8 @@ use solar_controller::actors::root::State;
 use solar_controller::adapters::kubernetes::Regarding;
 use solar_core::event::NewEvent;
 use solar_core::object::ObjectName;
+use test_support::{Simulation, on_paused_time};
 use tokio::time::Instant;
-
-use crate::support::{Simulation, on_paused_time};
 
 fn emit(sim: &Simulation, number: usize) {
     for number in 0..number {

@@ -8,10 +8,9 @@ use oci_embedded::{Fault, RegistryOperation};
 use serde_json::{Value, json};
 use solar_api::Target;
 use test_bed::wait_until;
+use test_support::program::{Program, program};
+use test_support::test_servers;
 use tokio::net::TcpListener;
-
-use crate::program::{Program, program};
-use crate::support::test_servers;
 
 fn object(kind: &str, name: &str, spec: Value) -> Value {
     let metadata = json!({ "name": name, "namespace": "fleet" });

@@ -2,7 +2,7 @@
 
 use std::net::TcpListener;
 
-use crate::program::program;
+use test_support::program::program;
 
 fn run_and_fail(arguments: &[&str], code: i32) -> String {
     let ran = program().arg("run").args(arguments).env("HOME", "/nonexistent").output().unwrap();

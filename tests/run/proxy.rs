@@ -3,9 +3,8 @@
 use std::net::TcpListener as Std;
 use std::time::Duration;
 
+use test_support::program::{Program, program};
 use tokio::net::TcpListener;
-
-use crate::program::{Program, program};
 
 /// How long the first bytes may take. Only a broken program needs that long.
 const PATIENCE: Duration = Duration::from_secs(90);

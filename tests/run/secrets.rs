@@ -8,11 +8,10 @@ use http_server::{Limits, Request, Response, StatusCode, header};
 use oci_embedded::Access;
 use serde_json::json;
 use solar_controller::cli::dev::examples;
+use test_support::program::{Program, assert_no_secrets, get, program};
+use test_support::test_servers;
 use tokio::net::TcpListener;
 use tokio::sync::Notify;
-
-use crate::program::{Program, assert_no_secrets, get, program};
-use crate::support::test_servers;
 
 const SECRET: &str = "hunter2";
 

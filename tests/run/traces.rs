@@ -13,11 +13,10 @@ use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
 use serde_json::{Value, json};
 use solar_controller::cli::dev::examples;
+use test_support::program::{Program, assert_no_secrets, program};
+use test_support::{object, test_servers};
 use tokio::net::TcpListener;
 use tokio::time::Instant;
-
-use crate::program::{Program, assert_no_secrets, program};
-use crate::support::{object, test_servers};
 
 const TOKEN: &str = "hunter2";
 

@@ -7,9 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
 use test_bed::{Cluster, Process};
-
-use crate::program::program;
-use crate::test_cluster::{AuditedApiServer, ServerKind, TestCluster};
+use test_support::program::program;
+use test_support::test_cluster::{AuditedApiServer, ServerKind, TestCluster};
 
 /// Runs `agent-account`, and returns what it prints.
 fn account(cluster: &TestCluster, target: &str, flags: &[&str]) -> String {

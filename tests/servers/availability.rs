@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use oci_embedded::{Fault, RegistryOperation};
 use serde_json::{Value, json};
+use test_support::program::{self, Log};
+use test_support::test_cluster::{ServerKind, TestCluster};
 
-use crate::election::{SHORT, until_readyz};
-use crate::metrics::Scraped;
-use crate::program::{self, Log};
-use crate::test_cluster::{ServerKind, TestCluster};
+use crate::servers::election::{SHORT, until_readyz};
+use crate::servers::metrics::Scraped;
 
 fn available(cluster: &TestCluster, version: &str) -> Option<[String; 3]> {
     cluster.condition(&format!("componentversions/{version}"), "Available")

@@ -7,11 +7,11 @@ use std::fs;
 use oci_registry::{Credentials, Endpoint, HttpOptions, RegistryClient, Timeouts};
 use serde_json::{Value, json};
 use test_bed::{EXAMPLE_USERS, Generation, Registry, RegistryBuilder};
+use test_support::program::{Log, Program};
+use test_support::test_cluster::{PATIENCE, ServerKind, TestCluster, name};
 
-use crate::pipeline::{bind_profiles, delete_everything};
-use crate::program::{Log, Program};
-use crate::registries::listed;
-use crate::test_cluster::{PATIENCE, ServerKind, TestCluster, name};
+use crate::servers::pipeline::{bind_profiles, delete_everything};
+use crate::servers::registries::listed;
 
 /// A cluster with a real registry, and a controller that has made all Targets ready.
 struct Setup {

@@ -7,11 +7,11 @@ use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use serde_json::{Value, json};
 use solar_controller::adapters::clock::Clock;
+use test_support::program::{Log, Program};
+use test_support::test_cluster::{ServerKind, TestCluster};
 
-use crate::pipeline::{touch, until_settled};
-use crate::program::{Log, Program};
-use crate::stress::{ALONE, until_logged};
-use crate::test_cluster::{ServerKind, TestCluster};
+use crate::servers::pipeline::{touch, until_settled};
+use crate::servers::stress::{ALONE, until_logged};
 
 /// Creates a service account in `platform` with all permissions; returns its path.
 fn account(cluster: &TestCluster) -> String {

@@ -5,12 +5,12 @@ use std::io::{Read as _, Write as _};
 use oci_registry::{Endpoint, HttpOptions, Reference, RegistryClient};
 use serde_json::{Value, json};
 use test_bed::{Generation, Registry};
+use test_support::components::Publisher;
+use test_support::program::{self, Program};
+use test_support::test_cluster::{ServerKind, TestCluster};
 
-use crate::components::Publisher;
-use crate::election::{SHORT, until_readyz};
-use crate::permissions::assert_discovery;
-use crate::program::{self, Program};
-use crate::test_cluster::{ServerKind, TestCluster};
+use crate::servers::election::{SHORT, until_readyz};
+use crate::servers::permissions::assert_discovery;
 
 fn address(program: &Program) -> String {
     program.log.started_line().unwrap()["webhooks"].as_str().unwrap().to_owned()

@@ -7,11 +7,11 @@ use jiff::{SignedDuration, Timestamp};
 use oci_embedded::{Fault, RegistryOperation};
 use serde_json::{Value, json};
 use test_bed::Cluster;
+use test_support::program::{self, Program};
+use test_support::test_cluster::{AuditedApiServer, ServerKind, TestCluster};
 
-use crate::pipeline::{touch, until_settled};
-use crate::program::{self, Program};
-use crate::proxy::Proxy;
-use crate::test_cluster::{AuditedApiServer, ServerKind, TestCluster};
+use crate::servers::pipeline::{touch, until_settled};
+use crate::servers::proxy::Proxy;
 
 /// Short, so that takeovers are quick, but long enough to renew the Lease in time on a busy machine.
 pub const SHORT: [&str; 6] =

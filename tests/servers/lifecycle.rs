@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use solar_controller::telemetry::metrics::FAMILIES;
+use test_support::program::{self, Program};
+use test_support::test_cluster::{ServerKind, TestCluster};
 
-use crate::availability::until_available;
-use crate::metrics::Scraped;
-use crate::permissions;
-use crate::pipeline::{delete_everything, until_settled};
-use crate::program::{self, Program};
-use crate::test_cluster::{ServerKind, TestCluster};
-use crate::webhook::hang_updates_of;
+use crate::servers::availability::until_available;
+use crate::servers::metrics::Scraped;
+use crate::servers::permissions;
+use crate::servers::pipeline::{delete_everything, until_settled};
+use crate::servers::webhook::hang_updates_of;
 
 fn number(count: usize) -> f64 {
     u32::try_from(count).unwrap().into()
@@ -220,7 +220,7 @@ fn an_outdated_crd_erases_nothing_and_stops_deliveries_until_it_is_replaced() {
     });
     until("the field is named", &|| program.log.text().contains("is outdated, and lacks spec.rollout"));
     assert!(cluster.tags().is_empty());
-    let mut status = crate::program::program();
+    let mut status = test_support::program::program();
     status.args(["rollout", "status", "web-next", "-n", &cluster.namespace("fleet"), "--kubeconfig"]);
     let said = String::from_utf8(status.arg(cluster.path("kubeconfig")).output().unwrap().stderr).unwrap();
     assert!(said.contains("CRD releases.solar.opendefense.cloud: it is outdated"), "{said}");

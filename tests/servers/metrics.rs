@@ -8,11 +8,11 @@ use std::process::{Command, Stdio};
 use serde_json::json;
 use solar_controller::telemetry::metrics::{FAMILIES, specimen};
 use test_bed::{ADMIN, Authority};
+use test_support::program::get;
+use test_support::test_cluster::{ServerKind, TestCluster};
 
-use crate::availability::until_available;
-use crate::pipeline::until_settled;
-use crate::program::get;
-use crate::test_cluster::{ServerKind, TestCluster};
+use crate::servers::availability::until_available;
+use crate::servers::pipeline::until_settled;
 
 /// Samples with their labels, and the type of each metric family.
 pub struct Scraped {

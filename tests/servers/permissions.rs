@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
-
-use crate::test_cluster::TestCluster;
+use test_support::test_cluster::TestCluster;
 
 /// Verb and resource, with a subresource such as `/status`.
 type Permission = (String, String);

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-
-use crate::program::{Log, Program};
-use crate::test_cluster::{NAMESPACES, ServerKind, TestCluster, is_ready, name};
+use test_support::program::{Log, Program};
+use test_support::test_cluster::{NAMESPACES, ServerKind, TestCluster, is_ready, name};
 
 /// The kinds that users delete, in an order in which no finalizer blocks the deletion.
 const USERS: [&str; 7] = [

@@ -4,8 +4,7 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
 use test_bed::{Guarded, wait_until};
-
-use crate::test_cluster::{ServerKind, TestCluster};
+use test_support::test_cluster::{ServerKind, TestCluster};
 
 fn runs(pid: &str) -> bool {
     // A zombie process has ended, too.
@@ -27,7 +26,7 @@ fn victim() {
 #[test]
 fn killing_the_test_process_also_ends_its_controllers() {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--ignored", "--exact", "process_cleanup::victim", "--nocapture"]);
+    command.args(["--ignored", "--exact", "system::servers::process_cleanup::victim", "--nocapture"]);
     let mut victim = Guarded::spawn(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
     let output = BufReader::new(victim.stdout().unwrap());
     // The test runner prints the name of the test on the same line.

@@ -4,11 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use test_support::test_cluster::TestCluster;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-
-use crate::test_cluster::TestCluster;
 
 /// What the proxy does with connections.
 #[derive(Clone, Copy, Debug, Default)]

@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 use test_bed::faulty_proxy::{Fault, Plan, Proxy};
 use test_bed::token_server::{ISSUER, SERVICE, Tokens};
 use test_bed::{Authority, EXAMPLE_USERS, Generation, Registry, RegistryBuilder};
+use test_support::program::{Log, Program};
+use test_support::test_cluster::{PATIENCE, ServerKind, TestCluster};
 use tokio::task::JoinSet;
 
-use crate::pipeline::{bind_profiles, delete_everything, touch};
-use crate::program::{Log, Program};
-use crate::test_cluster::{PATIENCE, ServerKind, TestCluster};
+use crate::servers::pipeline::{bind_profiles, delete_everything, touch};
 
 /// The digest of a tag in a registry.
 fn digest(

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::pipeline::until_settled;
-use crate::test_cluster::{ServerKind, TestCluster, name};
+use test_support::test_cluster::{ServerKind, TestCluster, name};
+
+use crate::servers::pipeline::until_settled;
 
 fn texts(of: impl IntoIterator<Item = String>) -> BTreeSet<String> {
     of.into_iter().collect()

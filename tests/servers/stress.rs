@@ -8,14 +8,14 @@ use http::Request;
 use oci_embedded::{Fault, RegistryOperation};
 use serde_json::{Value, json};
 use test_bed::Cluster;
+use test_support::program::{self, Log, Program};
+use test_support::status_edits::{edits, without_volatile_fields};
+use test_support::test_cluster::{AuditedApiServer, ServerKind, TestCluster, name};
 
-use crate::metrics::Scraped;
-use crate::pipeline::{bind_profiles, delete_everything, touch, until_settled};
-use crate::program::{self, Log, Program};
-use crate::proxy::Proxy;
-use crate::status_edits::{edits, without_volatile_fields};
-use crate::test_cluster::{AuditedApiServer, ServerKind, TestCluster, name};
-use crate::webhook::{self, Webhook};
+use crate::servers::metrics::Scraped;
+use crate::servers::pipeline::{bind_profiles, delete_everything, touch, until_settled};
+use crate::servers::proxy::Proxy;
+use crate::servers::webhook::{self, Webhook};
 
 /// A single process that must survive outages which would cost it the Lease.
 pub const ALONE: [&str; 1] = ["--leader-elect=false"];

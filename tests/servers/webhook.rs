@@ -15,12 +15,11 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use serde_json::{Value, json};
 use test_bed::Authority;
+use test_support::test_cluster::{TestCluster, merge_patch, name};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
-
-use crate::test_cluster::{TestCluster, merge_patch, name};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Behaviour {

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 
 use kube_embedded::Server;
 use serde_json::{Value, json};
+use test_support::Simulation;
 
 use crate::fleet::{OWN_KINDS, USER_KINDS, plural};
-use crate::support::Simulation;
 
 /// The label that Velero gives to what it restores. Here only RenderBindings, late objects and overwritten ones have it.
 pub const RESTORED: &str = "velero.io/restore-name";

@@ -3,8 +3,7 @@
 use clap::Parser as _;
 use serde_json::{Value, json};
 use solar_controller::cli::{Cli, Command, accept_content, accept_restore, confirm_removal, plan, rollout};
-
-use crate::support::Simulation;
+use test_support::Simulation;
 
 /// Runs `confirm-removal`. Returns whether it has succeeded.
 pub async fn confirm_removal(client: &kube::Client, arguments: &[&str]) -> bool {

@@ -8,11 +8,11 @@ use oci_embedded::Fault;
 use oci_registry::Digest;
 use serde_json::json;
 use solar_controller::actors::app::Options;
+use test_support::scene::{delete_target, install_platform, install_target, is_ready, pass};
+use test_support::signing::{certificates, index_tag, signers, signing_secret, signs};
+use test_support::{Simulation, on_paused_time};
 
 use crate::kill::{Kill, Point, Remains};
-use crate::scene::{delete_target, install_platform, install_target, is_ready, pass};
-use crate::signing::{certificates, index_tag, signers, signing_secret, signs};
-use crate::support::{self, Simulation, on_paused_time};
 
 const BOOTSTRAPS: &str = "fleet/bootstrap-one";
 /// Longer than a successor waits for late requests, and than a change of the Secret takes to be noticed.
@@ -93,8 +93,8 @@ async fn run(point: Point, remains: Remains, then: Then) -> bool {
         if then == Then::Abandon {
             take(&sim, Step::Delete).await;
         }
-        let options = Options { takeover_wait: Options::default().takeover_wait, ..support::options() };
-        sim.running = support::start(&sim.server, &sim.store, options, "successor");
+        let options = Options { takeover_wait: Options::default().takeover_wait, ..test_support::options() };
+        sim.running = test_support::start(&sim.server, &sim.store, options, "successor");
         pass(SETTLED).await;
         assert_settled(&sim, &context);
         break;

@@ -22,6 +22,7 @@ use solar_controller::adapters::rng;
 use solar_core::component_version::availability::AvailabilityOptions;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
 use solar_core::render_artifact::ArtifactOptions;
+use test_support::writes;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::Instant;
 
@@ -38,7 +39,6 @@ use crate::pages::Pages;
 use crate::person;
 use crate::registries::Registries;
 use crate::reports::Reporters;
-use crate::support::writes;
 use crate::trace::{Keep, Summary, Trace};
 
 /// The number of user actions while there are faults: for every fifth seed and those with packages, and for all others.

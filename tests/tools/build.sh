@@ -151,8 +151,8 @@ find_go() {
     # No cgo and the same flags for all programs, so that they share compiled packages. No other Go version is
     # downloaded.
     export CGO_ENABLED=0 GOTOOLCHAIN=local GOWORK=off
-    # Saves a sixth of the time: no debug information, which the linker would drop, and fewer garbage collections.
-    export GOFLAGS=-gcflags=all=-dwarf=false GOGC=${GOGC:-400}
+    # Saves time: no debug information, which the linker would drop, no inlining, and fewer garbage collections.
+    export GOFLAGS="'-gcflags=all=-dwarf=false -l'" GOGC=${GOGC:-400}
 }
 
 all_missing() {

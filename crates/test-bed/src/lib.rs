@@ -1,7 +1,7 @@
 //! Runs tests against real software: etcd, kube-apiserver, kube-controller-manager, container registries and
 //! command-line programs. A played [`Kubelet`] lets workloads have Pods.
 //!
-//! `make tools` builds the programs (see `tests/tools`). Tests are skipped if a program is missing; `make test` lists
+//! `make tools` builds the programs (see `tests/tools`). Tests are skipped if a program is missing; `make test-all` lists
 //! them at the end. With `CI=true` they fail instead. A test starts like this:
 //!
 //! ```no_run
@@ -17,8 +17,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "nothing here is simulated: real processes, threads and time")]
 
+pub mod charts;
 mod cluster;
 pub mod faulty_proxy;
+pub mod function_server;
+pub mod git;
 mod guardian;
 mod kubelet;
 mod pki;

@@ -57,7 +57,7 @@ fn find(part: &str) -> Option<PathBuf> {
 }
 
 /// Returns the path of one of [`PROGRAMS`]. If it is missing, or with `TEST_BED=off`, returns `None`, and prints the
-/// line by which `make test` counts the test as skipped.
+/// line by which `make test-all` counts the test as skipped.
 ///
 /// # Panics
 /// With `CI=true`, if a program other than helm-controller is missing.

@@ -312,16 +312,6 @@ mod tests {
         }
     }
 
-    fn printing(file: &Path) -> Source {
-        let plugin = json!({ "command": "cat", "args": [file], "interactiveMode": "Never" });
-        Source::Plugin(serde_json::from_value(plugin).unwrap())
-    }
-
-    fn issue(file: &Path, token: &str, expires: Option<&str>) {
-        let output = json!({ "status": { "token": token, "expirationTimestamp": expires } });
-        std::fs::write(file, output.to_string()).unwrap();
-    }
-
     fn start(config: Config, source: Source) -> Client {
         client(config, source, Clock::simulated("2026-01-01T00:00:00Z".parse().unwrap())).unwrap()
     }
@@ -337,35 +327,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_without_an_expiry_is_renewed_only_after_a_401() {
-        with_server(async |config, file| {
-            issue(file, "revoked", None);
-            let client = start(config, printing(file));
-            issue(file, "first", None);
-            assert_eq!(status_after(60, &client).await, 401);
-            assert_eq!(status_after(0, &client).await, 200);
-            issue(file, "second", None);
-            assert_eq!(status_after(60, &client).await, 200);
-        })
-        .await;
-    }
-
-    #[tokio::test]
-    async fn credentials_are_renewed_before_they_expire_and_kept_while_the_plugin_fails() {
-        with_server(async |config, file| {
-            issue(file, "first", Some("2026-01-01T01:00:00Z"));
-            let client = start(config, printing(file));
-            issue(file, "second", None);
-            assert_eq!(status_after(0, &client).await, 200);
-            std::fs::remove_file(file).unwrap();
-            assert_eq!(status_after(3595, &client).await, 200);
-            issue(file, "second", None);
-            assert_eq!(status_after(3, &client).await, 202);
-        })
-        .await;
-    }
-
-    #[tokio::test]
     async fn a_token_file_may_have_a_byte_order_mark_and_a_newline_and_is_read_again() {
         with_server(async |config, file| {
             std::fs::write(file, "\u{feff}first\r\n").unwrap();
@@ -375,5 +336,49 @@ mod tests {
             assert_eq!(status_after(60, &client).await, 202);
         })
         .await;
+    }
+
+    #[cfg(feature = "all-tests")]
+    mod system {
+        use super::*;
+
+        fn printing(file: &Path) -> Source {
+            let plugin = json!({ "command": "cat", "args": [file], "interactiveMode": "Never" });
+            Source::Plugin(serde_json::from_value(plugin).unwrap())
+        }
+
+        fn issue(file: &Path, token: &str, expires: Option<&str>) {
+            let output = json!({ "status": { "token": token, "expirationTimestamp": expires } });
+            std::fs::write(file, output.to_string()).unwrap();
+        }
+
+        #[tokio::test]
+        async fn a_token_without_an_expiry_is_renewed_only_after_a_401() {
+            with_server(async |config, file| {
+                issue(file, "revoked", None);
+                let client = start(config, printing(file));
+                issue(file, "first", None);
+                assert_eq!(status_after(60, &client).await, 401);
+                assert_eq!(status_after(0, &client).await, 200);
+                issue(file, "second", None);
+                assert_eq!(status_after(60, &client).await, 200);
+            })
+            .await;
+        }
+
+        #[tokio::test]
+        async fn credentials_are_renewed_before_they_expire_and_kept_while_the_plugin_fails() {
+            with_server(async |config, file| {
+                issue(file, "first", Some("2026-01-01T01:00:00Z"));
+                let client = start(config, printing(file));
+                issue(file, "second", None);
+                assert_eq!(status_after(0, &client).await, 200);
+                std::fs::remove_file(file).unwrap();
+                assert_eq!(status_after(3595, &client).await, 200);
+                issue(file, "second", None);
+                assert_eq!(status_after(3, &client).await, 202);
+            })
+            .await;
+        }
     }
 }

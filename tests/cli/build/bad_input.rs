@@ -5,9 +5,9 @@ use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 use test_bed::{Guarded, wait_until};
+use test_support::repository::{Repository, config_map, object, release};
 
-use crate::repository::{Repository, config_map, object, release};
-use crate::text;
+use crate::cli::text;
 
 /// Nothing listens at this registry, so an error about the input shows that no push was tried.
 fn build(repository: &Repository) -> Command {
@@ -322,7 +322,7 @@ fn a_part_of_the_commit_that_is_not_checked_out_is_not_taken_for_deleted() {
 
 #[test]
 fn a_wrong_prefix_is_not_repeated() {
-    let ran = crate::run(&["build", "-f", "fleet", "--push", "oci://me:sesame@registry.example/apps"]);
+    let ran = crate::cli::run(&["build", "-f", "fleet", "--push", "oci://me:sesame@registry.example/apps"]);
     let said = text(&ran.stderr);
     assert!(
         ran.status.code() == Some(2) && said.contains("--push must be") && !said.contains("sesame"),

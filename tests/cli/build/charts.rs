@@ -1,10 +1,10 @@
 //! Folders with Chart.yaml, and values files.
 
 use serde_json::{Value, json};
+use test_support::repository::{config_map, release};
 
 use super::{Team, objects, version};
-use crate::repository::{config_map, release};
-use crate::text;
+use crate::cli::text;
 
 #[test]
 fn a_chart_gives_the_objects_of_helm_template_with_its_dependencies_and_without_ignored_files() {

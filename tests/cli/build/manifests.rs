@@ -1,9 +1,9 @@
 //! Folders with manifests and kustomizations, their variants and their variables.
 
 use serde_json::{Value, json};
+use test_support::repository::{Repository, config_map, release};
 
 use super::{Team, objects, version};
-use crate::repository::{Repository, config_map, release};
 
 const CRD: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: things.a.example}\n";
 
@@ -139,7 +139,7 @@ fn kubectl_stands_in_for_a_missing_kustomize() {
         .env("PATH", team.outside.path().join("bin"))
         .output()
         .unwrap();
-    assert_eq!(objects(&crate::text(&ran.stdout)), [expected], "{ran:?}");
+    assert_eq!(objects(&crate::cli::text(&ran.stdout)), [expected], "{ran:?}");
 }
 
 #[test]
@@ -178,7 +178,7 @@ fn export_looks_for_the_images_of_the_targets_variant() {
         "valuesFromTarget": [{ "from": "userdata.site", "to": "variant" }, { "format": "{name}-1", "to": "variables.TAG" }],
     }));
     let spec = json!({ "renderRegistryRef": { "name": "charts", "namespace": "platform" }, "userdata": { "site": "munich" } });
-    team.write("fleet/target.yaml", crate::repository::object("Target", "site", spec));
+    team.write("fleet/target.yaml", test_support::repository::object("Target", "site", spec));
     team.deliver();
     team.kubectl(&["label", "target", "site", "is=new"]);
     team.kubectl(&["wait", "target/site", "--for=condition=Ready", "--timeout=2m"]);
@@ -195,6 +195,6 @@ fn export_looks_for_the_images_of_the_targets_variant() {
         .output()
         .unwrap();
     // The registry has neither image, so the message shows which one is needed.
-    let said = crate::text(&ran.stderr);
+    let said = crate::cli::text(&ran.stderr);
     assert!(said.contains("images/munich:site-1") && !said.contains("hamburg"), "{said}");
 }

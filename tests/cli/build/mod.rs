@@ -10,9 +10,9 @@ use std::process::{Command, Output};
 
 use serde_json::{Value, json};
 use solar_build::input::documents;
+use test_support::repository::{Repository, release};
 
-use crate::repository::{Repository, release};
-use crate::{Dev, text};
+use crate::cli::{Dev, text};
 
 /// A repository, and a `dev` with its examples.
 pub struct Team {

@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
+use test_support::repository::Repository;
 
 use super::Team;
-use crate::repository::Repository;
-use crate::text;
+use crate::cli::text;
 
 #[test]
 fn other_objects_pass_through_so_that_kubectl_reads_the_same() {
@@ -107,7 +107,7 @@ fn a_folder_gets_one_file_for_each_object_and_loses_one_only_with_prune() {
 #[test]
 fn the_schemas_for_editors_are_written_for_each_kind() {
     let folder = tempfile::tempdir().unwrap();
-    assert!(crate::run(&["crds", "--json-schema", folder.path().to_str().unwrap()]).status.success());
+    assert!(crate::cli::run(&["crds", "--json-schema", folder.path().to_str().unwrap()]).status.success());
     let read = |name: &str| {
         serde_json::from_slice::<Value>(&std::fs::read(folder.path().join(name)).unwrap()).unwrap()
     };

@@ -1,8 +1,9 @@
 //! `plan` against a cluster, for Releases with the fields of `build`.
 
+use test_support::repository::Repository;
+
 use super::Team;
-use crate::repository::Repository;
-use crate::text;
+use crate::cli::text;
 
 fn plan(team: &Team, path: &str) -> (Option<i32>, String) {
     let ran =
@@ -38,7 +39,7 @@ fn a_plan_builds_the_folders_and_refuses_a_rename_that_would_uninstall() {
         "{said}"
     );
 
-    team.write("../other.yaml", crate::repository::release("probe", serde_json::json!({ "chart": { "url": "file://checkout/applications/policies" }, "uniqueName": "other" })));
+    team.write("../other.yaml", test_support::repository::release("probe", serde_json::json!({ "chart": { "url": "file://checkout/applications/policies" }, "uniqueName": "other" })));
     let ran = team
         .connected("solar-controller")
         .args(["plan", "--root", "..", "-f", "../other.yaml"])

@@ -8,7 +8,7 @@ use solar_explain::triage::Severity;
 use solar_fleet::Source;
 
 use super::{Fleet, condition, forbidden};
-use crate::text;
+use crate::cli::text;
 
 fn release(fleet: &Fleet, name: &str, mut spec: Value, conditions: &[Value]) {
     spec["componentVersionRef"] = json!({ "name": "web-1" });

@@ -5,9 +5,9 @@ use std::process::Stdio;
 
 use serde_json::json;
 use test_bed::Guarded;
+use test_support::repository::{Repository, config_map};
 
 use super::{Ran, chart, fleet, name, plan, plan_command, with_script};
-use crate::repository::{Repository, config_map};
 
 /// Returns a repository with plain manifests, which have changed since the last commit.
 fn edited() -> Option<Repository> {

@@ -9,9 +9,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use test_support::repository::{Repository, object, release};
 
-use crate::repository::{Repository, object, release};
-use crate::text;
+use crate::cli::text;
 
 /// A run of `plan`.
 #[derive(Debug)]

@@ -1,9 +1,9 @@
 //! The objects that `--render` shows.
 
 use serde_json::json;
+use test_support::repository::{Repository, config_map};
 
 use super::{Ran, chart, fleet, name, plan, plan_command, stages, target, with_script};
-use crate::repository::{Repository, config_map};
 
 const SITE: &str = "site: '{{ .Values.site }}'";
 

@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use serde_json::json;
+use test_support::repository::{Repository, config_map, object};
 
 use super::{Ran, chart, fleet, name, plan};
-use crate::build::Team;
-use crate::repository::{Repository, config_map, object};
+use crate::cli::build::Team;
 
 /// Packages the chart `app` with `version`, whose ConfigMap has that version, into `../served`.
 fn package(repository: &Repository, version: &str) -> String {

@@ -1,9 +1,9 @@
 //! What `plan` makes of two states in files.
 
 use serde_json::json;
+use test_support::repository::{Repository, config_map, object, release};
 
 use super::{Ran, chart, fleet, name, plan, plan_command, stages, target};
-use crate::repository::{Repository, config_map, object, release};
 
 fn with_web(more: serde_json::Value) -> Option<Repository> {
     let repository = fleet()?;
@@ -21,7 +21,12 @@ fn only_a_release_without_stages_gets_a_note_about_them() {
         repository.commit("Begin");
         name(&repository, "web", more);
         let said = plan_command(&repository, "--from-git HEAD -R -f fleet").output().unwrap().stderr;
-        assert_eq!(crate::text(&said).contains("Release without stages"), has_note, "{}", crate::text(&said));
+        assert_eq!(
+            crate::cli::text(&said).contains("Release without stages"),
+            has_note,
+            "{}",
+            crate::cli::text(&said)
+        );
     }
 }
 

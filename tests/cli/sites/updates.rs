@@ -6,9 +6,9 @@ use oci_embedded::{Fault, RegistryOperation};
 use oci_registry::image_layout::{self, Inventory, LayoutFile};
 use oci_registry::{Address, Reference};
 use serde_json::{Value, json};
+use test_support::flux_objects;
 
 use super::{BOOTSTRAP, Scene, fails, image, succeeds, text, warns};
-use crate::flux_objects;
 
 impl Scene {
     /// Returns a report in which the last charts are in `state`.

@@ -10,9 +10,9 @@ use serde_json::{Value, json};
 use test_bed::{ADMIN, Generation, Process, Registry, free_port, tool, wait_until};
 
 use super::{RELEASE, SUBMIT, Scene, lacks, objects, request};
-use crate::browser::Browser;
-use crate::issuer::Issuer;
-use crate::text;
+use crate::cli::browser::Browser;
+use crate::cli::issuer::Issuer;
+use crate::cli::text;
 
 fn file(path: &str) -> String {
     fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()

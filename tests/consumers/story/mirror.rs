@@ -4,9 +4,9 @@ use flux_model::Mirror;
 use oci_registry::{Blob, Endpoint, MANIFEST_MEDIA_TYPE, Reference};
 use serde_json::{Value, json};
 use test_bed::Registry;
+use test_support::fixtures::HOST;
 
 use super::{Remote, Story, is_ready, text};
-use crate::fixtures::HOST;
 
 impl Remote {
     /// Copies the chart at `url` to `copy`, which is in the registry `site`.

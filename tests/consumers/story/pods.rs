@@ -6,9 +6,9 @@ use flux_model::{HelmName, Workload};
 use http::Method;
 use serde_json::{Value, json};
 use test_bed::{ADMIN, Behaviour};
+use test_support::fixtures::{HOST, collection};
 
 use super::{Story, is_ready, text};
-use crate::fixtures::{HOST, collection};
 
 /// Returns the image of a workload's Deployment, if it has one.
 pub(super) fn image(workload: &Workload) -> Option<String> {

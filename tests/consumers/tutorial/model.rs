@@ -15,9 +15,9 @@ use solar_api::{ChartState, ReportedChart, Target, TargetReportSpec};
 use solar_controller::cli::dev::cluster::entry;
 use solar_core::object::ObjectName;
 use solar_report::BOOTSTRAP;
+use test_support::fixtures::{self, collection};
 
 use super::stage::{Edge, FLUX_NAMESPACE, Stage, goes_on};
-use crate::fixtures::{self, collection};
 
 /// Pulls charts with the Secrets of a target cluster.
 struct Puller<'a> {

@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Runtime;
 
 use super::{PROGRAMS, Running, model};
-use crate::flux;
+use crate::consumers::flux;
 
 /// The users of the registry. Both have the password `PASSWORD`.
 const USERS: &str = "USER:$2y$05$abcdefghijklmnopqrstuuaVslPbz6udAQBKm5cfxXVM.psWYmgby\n\

@@ -5,11 +5,11 @@ use std::time::Duration;
 use oci_embedded::{Fault, RegistryOperation};
 use oci_registry::Blob;
 use serde_json::json;
+use test_support::components::{artifact, descriptor, local, resource, values};
+use test_support::scene::{Traffic, install_target, pass};
+use test_support::{REGISTRY, Simulation, on_paused_time};
 
 use super::{names, next_scan, reason, result, scan, start};
-use crate::components::{artifact, descriptor, local, resource, values};
-use crate::scene::{Traffic, install_target, pass};
-use crate::support::{REGISTRY, Simulation, on_paused_time};
 
 #[test]
 fn a_broken_version_is_skipped_with_its_reason_and_the_scan_goes_on() {

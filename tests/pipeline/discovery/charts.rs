@@ -5,11 +5,11 @@ use std::time::Duration;
 use oci_registry::{Blob, Reference};
 use serde_json::json;
 use solar_core::discovery::Hint;
+use test_support::components::{Publisher, artifact, chart, resource};
+use test_support::scene::{object, pass};
+use test_support::{REGISTRY, on_paused_time};
 
 use super::{hint, names, reason, result, scan, start, version};
-use crate::components::{Publisher, artifact, chart, resource};
-use crate::scene::{object, pass};
-use crate::support::{REGISTRY, on_paused_time};
 
 #[test]
 fn each_tag_in_the_range_gets_a_version_whose_chart_is_checked() {

@@ -9,11 +9,11 @@ use solar_api::names::{
     AVAILABILITY_RECHECK_ANNOTATION, COMPONENT_LABEL, DIGEST_LABEL, RECONCILE_ANNOTATION,
 };
 use solar_core::discovery::Hint;
+use test_support::components::{artifact, chart, local, package, resource, values};
+use test_support::scene::{Traffic, install_target, kill_and_start, object, pass};
+use test_support::{REGISTRY, Simulation, on_paused_time, options};
 
 use super::{discovering, hint, names, next_scan, reason, result, scan, start, version};
-use crate::components::{artifact, chart, local, package, resource, values};
-use crate::scene::{Traffic, install_target, kill_and_start, object, pass};
-use crate::support::{REGISTRY, Simulation, on_paused_time, options};
 
 const WEB: &str = "component-descriptors/acme.example/web";
 

@@ -7,10 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use oci_registry::{Digest, Transport, TransportError};
 use serde_json::json;
-
-use crate::components::tgz;
-use crate::scene::{install_platform, install_target, object, pass};
-use crate::support::{Simulation, on_paused_time, options, start_with, test_servers};
+use test_support::components::tgz;
+use test_support::scene::{install_platform, install_target, object, pass};
+use test_support::{Simulation, on_paused_time, options, start_with, test_servers};
 
 const INDEX: &str = "https://helm.example/Stable/index.yaml";
 const SCAN: Duration = Duration::from_mins(11);
@@ -179,8 +178,8 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
             sim.patch("targets", "fleet", "edge", change)
         };
         suspend("true").await;
-        sim.delete(&format!("{}/releasebindings/edge-web", crate::scene::HERE)).await;
-        sim.delete(&format!("{}/releases/web", crate::scene::HERE)).await;
+        sim.delete(&format!("{}/releasebindings/edge-web", test_support::scene::HERE)).await;
+        sim.delete(&format!("{}/releases/web", test_support::scene::HERE)).await;
         pass(Duration::from_hours(1)).await;
         assert!(sim.server.get_object("Release", "fleet", "web").is_none());
         assert!(copies() > 0, "the chart of the suspended Target names a copy: {}", sim.describe());
@@ -208,8 +207,8 @@ fn the_copy_moves_to_the_registry_that_the_targets_move_to() {
         .await;
         pass(SCAN).await;
 
-        let mut second = crate::scene::registry("fleet", "second", "push");
-        second["spec"]["hostname"] = format!("{}/second", crate::support::REGISTRY).into();
+        let mut second = test_support::scene::registry("fleet", "second", "push");
+        second["spec"]["hostname"] = format!("{}/second", test_support::REGISTRY).into();
         sim.server.install(second).unwrap();
         sim.patch(
             "targets",

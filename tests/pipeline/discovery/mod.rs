@@ -13,10 +13,9 @@ use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
 use solar_core::discovery::Hint;
 use solar_core::object::ObjectName;
-
-use crate::components::Publisher;
-use crate::scene::{install_platform, pass};
-use crate::support::{REGISTRY, Simulation, options, test_servers};
+use test_support::components::Publisher;
+use test_support::scene::{install_platform, pass};
+use test_support::{REGISTRY, Simulation, options, test_servers};
 
 fn discovering() -> Options {
     Options { discovery: true, ..options() }

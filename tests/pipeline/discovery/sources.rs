@@ -8,11 +8,11 @@ use serde_json::json;
 use solar_controller::cli::dev::component::entry;
 use solar_core::discovery::Hint;
 use solar_core::object::ObjectName;
+use test_support::components::{artifact, chart, local, package, resource, values};
+use test_support::scene::{object, pass};
+use test_support::{REGISTRY, on_paused_time};
 
 use super::{hint, names, next_scan, reason, result, scan, start, version};
-use crate::components::{artifact, chart, local, package, resource, values};
-use crate::scene::{object, pass};
-use crate::support::{REGISTRY, on_paused_time};
 
 #[test]
 fn a_chart_in_an_index_is_pinned_by_its_own_digest() {

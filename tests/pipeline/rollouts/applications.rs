@@ -5,13 +5,12 @@ use std::time::Duration;
 use oci_registry::{Credentials, Endpoint};
 use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
-
-use super::fleet::{
+use test_support::components::Publisher;
+use test_support::fleet::{
     MOMENT, command, counts, edit, fleet, label, lose_status, reason, release, replicas, stages,
 };
-use crate::components::Publisher;
-use crate::scene::{HERE, object, pass};
-use crate::support::{REGISTRY, Simulation, on_paused_time};
+use test_support::scene::{HERE, object, pass};
+use test_support::{REGISTRY, Simulation, on_paused_time};
 
 pub(super) const SCAN: Duration = Duration::from_mins(11);
 pub(super) const TARGETS: [&str; 2] = ["c-1", "r-1"];

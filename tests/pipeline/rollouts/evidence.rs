@@ -5,14 +5,14 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultRule, Verb};
 use serde_json::{Value, json};
 use solar_api::names::{SIMULATE_LABEL, SUSPEND_ANNOTATION};
-
-use super::fleet::{
+use test_support::fleet::{
     MOMENT, broken, command, edit, join, label, lose_status, message, release, replicas, stages,
 };
+use test_support::scene::{HERE, kill_and_start, object, pass};
+use test_support::{Simulation, on_paused_time, options};
+
 use super::plan;
-use super::stages::{expect, manual, staged};
-use crate::scene::{HERE, kill_and_start, object, pass};
-use crate::support::{Simulation, on_paused_time, options};
+use crate::quick::stages::{expect, manual, staged};
 
 async fn suspend(sim: &Simulation, target: &str, value: &str) {
     let patch = json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: value } } });

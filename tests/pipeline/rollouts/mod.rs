@@ -2,10 +2,8 @@
 
 mod applications;
 mod evidence;
-pub mod fleet;
 mod plan;
 mod predictions;
 mod recovery;
-mod stages;
 mod values;
 mod versions;

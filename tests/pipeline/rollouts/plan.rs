@@ -3,10 +3,9 @@
 use clap::Parser as _;
 use serde_json::{Value, json};
 use solar_controller::cli::{Cli, Command, plan};
-
-use super::fleet::{MOMENT, counts, edit, fleet, label, release, stages};
-use crate::scene::{HERE, kill_and_start, object, pass};
-use crate::support::{Simulation, on_paused_time};
+use test_support::fleet::{MOMENT, counts, edit, fleet, label, release, stages};
+use test_support::scene::{HERE, kill_and_start, object, pass};
+use test_support::{Simulation, on_paused_time};
 
 async fn show(sim: &Simulation, file: impl AsRef<[u8]>, format: &str) -> Result<(String, bool), String> {
     run(sim, file, &["-o", format]).await.map(|plan| (plan.text, plan.has_changes))
@@ -96,7 +95,7 @@ fn a_workload_that_a_misdirected_binding_keeps_across_a_restart_goes_as_planned(
         let mut sim = fleet(&["c-1", "r-1"]).await;
         let bound_to = |target| json!({ "targetRef": { "name": target }, "releaseRef": { "name": "web" } });
         sim.patch("releasebindings", "fleet", "r-1-web", json!({ "spec": bound_to("r-l") })).await;
-        kill_and_start(&mut sim, "controller", "controller-2", crate::support::options());
+        kill_and_start(&mut sim, "controller", "controller-2", test_support::options());
         pass(std::time::Duration::from_mins(10)).await;
         assert_eq!(counts(&sim), [1, 1]);
 
@@ -112,11 +111,11 @@ fn a_workload_that_a_misdirected_binding_keeps_across_a_restart_goes_as_planned(
 #[test]
 fn removing_the_stages_of_a_withdrawn_spec_changes_nothing() {
     on_paused_time(|| async {
-        let sim = super::stages::staged(json!({}), json!({})).await;
+        let sim = crate::quick::stages::staged(json!({}), json!({})).await;
         edit(&sim, json!({ "rollout": { "undoAfter": "1m" } })).await;
-        edit(&sim, super::fleet::broken(2)).await;
+        edit(&sim, test_support::fleet::broken(2)).await;
         pass(std::time::Duration::from_mins(2)).await;
-        super::stages::expect(&sim, "Withdrawn", &[1, 1, 1]);
+        crate::quick::stages::expect(&sim, "Withdrawn", &[1, 1, 1]);
         assert_eq!(changes(&sim, &[web(&sim, &json!({ "rollout": null }))]).await, [""; 0]);
     });
 }
@@ -126,7 +125,7 @@ fn what_was_held_back_shows_when_the_manifests_let_it_go() {
     on_paused_time(|| async {
         let sim = fleet(&["c-1", "r-1"]).await;
         edit(&sim, stages(json!({}), json!({ "approval": "Manual" }))).await;
-        edit(&sim, super::fleet::replicas(2)).await;
+        edit(&sim, test_support::fleet::replicas(2)).await;
         assert_eq!(changes(&sim, &[web(&sim, &json!({ "rollout": null }))]).await, ["upgrade null r-1"]);
         assert_eq!(changes(&sim, &[web(&sim, &stages(json!({}), json!({})))]).await, ["upgrade rest r-1"]);
         let suspend =
@@ -146,7 +145,7 @@ fn a_typo_uninstalls_nothing_and_its_correction_is_compared_with_what_runs() {
         assert_eq!(changes(&sim, &[web(&sim, &version("typo"))]).await, ["blocked null c-1"]);
         edit(&sim, version("typo")).await;
         assert_eq!(changes(&sim, &[web(&sim, &version("web-1"))]).await, ["unblocked null c-1"]);
-        edit(&sim, super::fleet::replicas(2)).await;
+        edit(&sim, test_support::fleet::replicas(2)).await;
         let text = show(&sim, web(&sim, &version("web-1")).to_string(), "text").await.unwrap().0;
         assert!(text.contains("  - values.replicaCount: 1\n  + values.replicaCount: 2\n"), "{text}");
 

@@ -6,11 +6,11 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 use solar_api::names::SUSPEND_ANNOTATION;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
+use test_support::fleet::{MOMENT, fleet};
+use test_support::scene::{HERE, object, pass};
+use test_support::{Simulation, on_paused_time};
 
-use super::fleet::{MOMENT, fleet};
 use super::plan::run;
-use crate::scene::{HERE, object, pass};
-use crate::support::{Simulation, on_paused_time};
 
 const TARGETS: [&str; 3] = ["c-1", "r-1", "r-2"];
 /// Releases with their unique names.

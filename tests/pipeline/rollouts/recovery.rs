@@ -6,16 +6,16 @@ use clap::Parser as _;
 use serde_json::{Value, json};
 use solar_api::names::{RECONCILE_ANNOTATION, SIMULATE_LABEL};
 use solar_controller::cli::{Cli, Command, accept_content, rollout};
-
-use super::applications::{SCAN, TARGETS, chart, user};
-use super::fleet::{
+use test_support::fleet::{
     MOMENT, broken, counts, edit, fleet, join, label, message, reason, release, replicas, stages,
 };
+use test_support::scene::pass;
+use test_support::{Simulation, on_paused_time};
+
+use super::applications::{SCAN, TARGETS, chart, user};
 use super::plan;
 use super::versions::{following, publish, publish_bad, reported, revision};
-use crate::mistakes::{add, confirm, having, restart, said, unbind};
-use crate::scene::pass;
-use crate::support::{Simulation, on_paused_time};
+use crate::pipeline::mistakes::{add, confirm, having, restart, said, unbind};
 
 /// Runs a command line of `rollout` or `accept-content`, and returns what it prints.
 async fn run(sim: &Simulation, line: &str) -> Result<String, String> {
@@ -107,7 +107,7 @@ fn an_undo_to_a_revision_from_before_the_safe_defaults_keeps_their_guards() {
 #[test]
 fn safe_releases_only_leave_with_a_confirmation_and_one_command_empties_a_cluster() {
     on_paused_time(|| async {
-        let all = crate::mistakes::TARGETS;
+        let all = crate::pipeline::mistakes::TARGETS;
         let mut sim = fleet(&all).await;
         restart(&mut sim, "controller", "second");
         for name in ["db", "cache"] {
@@ -116,7 +116,8 @@ fn safe_releases_only_leave_with_a_confirmation_and_one_command_empties_a_cluste
         pass(MOMENT).await;
         let mut unbound = sim.server.get_object("ReleaseBinding", "fleet", "r-1-db").unwrap();
         unbound["spec"]["releaseRef"]["name"] = "cache".into();
-        let unbound = crate::scene::object("ReleaseBinding", "fleet", "r-1-db", unbound["spec"].take());
+        let unbound =
+            test_support::scene::object("ReleaseBinding", "fleet", "r-1-db", unbound["spec"].take());
         let shown = plan::run(&sim, unbound.to_string(), &[]).await.unwrap().text;
         assert!(shown.contains("UNINSTALL db") && shown.contains("confirm-removal"), "{shown}");
         let everything = ["--target", "fleet/r-1", "--all"];

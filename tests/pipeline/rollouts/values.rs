@@ -2,10 +2,9 @@
 
 use serde_json::json;
 use solar_api::names::SIMULATE_LABEL;
-
-use super::fleet::{MOMENT, counts, edit, fleet, label, reason, values};
-use crate::scene::{RELEASE, pass};
-use crate::support::{Simulation, on_paused_time};
+use test_support::fleet::{MOMENT, counts, edit, fleet, label, reason, values};
+use test_support::scene::{RELEASE, pass};
+use test_support::{Simulation, on_paused_time};
 
 fn versions(sim: &Simulation) -> Vec<u64> {
     sim.server.objects("Target").map(|it| it["status"]["bootstrapVersion"].as_u64().unwrap()).collect()

@@ -8,14 +8,14 @@ use solar_api::names::{
     RECONCILE_ANNOTATION, SIMULATE_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
 };
 use solar_controller::cli::{Cli, Command, rollout, trace};
-
-use super::applications::{SCAN, TARGETS, chart, user, versions};
-use super::fleet::{
+use test_support::fleet::{
     MOMENT, broken, command, counts, edit, fleet, join, label, reason, release, replicas, stages,
 };
+use test_support::scene::{HERE, object, pass};
+use test_support::{REGISTRY, Simulation, on_paused_time};
+
+use super::applications::{SCAN, TARGETS, chart, user, versions};
 use super::plan;
-use crate::scene::{HERE, object, pass};
-use crate::support::{REGISTRY, Simulation, on_paused_time};
 
 /// Returns a fleet that follows `1.x`, and runs 1.0.0. The last stage has these further fields.
 pub(super) async fn following(rest: Value) -> Simulation {

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use solar_api::names::ROLLOUT_ANNOTATION;
+use test_support::scene::{kill_and_start, object, pass};
+use test_support::{Simulation, on_paused_time, options};
 
 use super::{A_WHILE, command, edit, has, install, platform, release};
-use crate::scene::{kill_and_start, object, pass};
-use crate::support::{Simulation, on_paused_time, options};
 
 fn for_production() -> Value {
     json!({ "checks": [{ "name": "manager", "targetSelector": { "matchLabels": { "ring": "prod" } } }] })

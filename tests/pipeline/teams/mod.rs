@@ -10,9 +10,8 @@ use clap::Parser as _;
 use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::{Cli, Command, rollout};
-
-use crate::scene::{install_platform, object, pass};
-use crate::support::Simulation;
+use test_support::Simulation;
+use test_support::scene::{install_platform, object, pass};
 
 /// Longer than any removal delay.
 const A_WHILE: Duration = Duration::from_secs(90);

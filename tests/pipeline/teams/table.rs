@@ -1,10 +1,10 @@
 //! All that a team may write in its own namespace: each kind, and each field that names something. docs/teams.md has the same table.
 
 use serde_json::{Value, json};
+use test_support::scene::{object, pass, registry, secret, task};
+use test_support::{REGISTRY, Simulation, on_paused_time};
 
 use super::{A_WHILE, edit, grant, has, install, limits, platform, release, version, workloads};
-use crate::scene::{object, pass, registry, secret, task};
-use crate::support::{REGISTRY, Simulation, on_paused_time};
 
 /// The names of what the bakery must never get: the garage's Secrets on the clusters, and the account of Flux.
 const FOREIGN: [&str; 3] = ["garage-pull", "garage-db", "helm-controller"];

@@ -9,10 +9,10 @@ use std::process::Command;
 use base64::Engine as _;
 use serde_json::Value;
 use test_bed::Guarded;
+use test_support::program;
+use test_support::test_cluster::TestCluster;
 
 use super::{kubectl, output, text};
-use crate::program;
-use crate::test_cluster::TestCluster;
 
 const ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 

@@ -9,11 +9,11 @@ use serde_json::{Value, json};
 use solar_api::TargetReportSpec;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use test_bed::{Cluster, Generation, Registry};
+use test_support::flux_objects;
+use test_support::program::{assert_no_secrets, program};
+use test_support::test_cluster::{ServerKind, TestCluster};
 
 use self::container::{Container, Image};
-use crate::flux_objects;
-use crate::program::{assert_no_secrets, program};
-use crate::test_cluster::{ServerKind, TestCluster};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 

@@ -3,10 +3,10 @@
 use serde_json::json;
 use solar_core::delivery::{Contact, State};
 use solar_core::target::deliveries;
+use test_support::Simulation;
 
 use super::attempt::Verdict;
 use super::commands::COPY;
-use crate::support::Simulation;
 
 /// Checks a fleet whose Targets are not suspended.
 pub fn check(sim: &Simulation) -> Verdict {

@@ -1,6 +1,7 @@
 //! What users do to the Release: edits, `rollout` commands, copies and restores.
 
 use serde_json::json;
+use test_support::scene::{HERE, object};
 
 use super::cluster::{Quality, Revision};
 use super::judge::Judge;
@@ -9,7 +10,6 @@ use super::targets::{binding, target};
 use super::world::World;
 use crate::backup::Backup;
 use crate::fleet::{OWN_KINDS, USER_KINDS};
-use crate::scene::{HERE, object};
 
 /// The name of the copy of the Release, of its Target and of their binding.
 pub const COPY: &str = "copy";

@@ -2,11 +2,11 @@
 
 use serde_json::{Value, json};
 use solar_api::names::SUSPEND_ANNOTATION;
+use test_support::scene::{HERE, object};
 
 use super::cluster::{Cluster, Trouble};
 use super::site::Site;
 use super::world::World;
-use crate::scene::{HERE, object};
 
 pub fn target(name: &str) -> Value {
     object("Target", "fleet", name, json!({ "renderRegistryRef": { "name": "charts" } }))

@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 use solar_api::TargetReport;
 use solar_controller::actors::app::Options;
 use solar_controller::cli::dev::cluster::StoredCharts;
+use test_support::Simulation;
+use test_support::scene::{install_platform, pass};
 
 use super::attempt::{Facts, Verdict};
 use super::cluster::{Quality, Revision};
@@ -18,9 +20,7 @@ use super::judge::Judge;
 use super::plan::{EPOCH, Plan};
 use super::recent::{Moment, REACTION};
 use super::site::Sites;
-use crate::scene::{install_platform, pass};
 use crate::story::{api_rates, install_crds};
-use crate::support::{self, Simulation};
 use crate::weather::Weather;
 
 /// The seconds in which the controller retries what the API server has refused, and opens its watches again.
@@ -65,7 +65,8 @@ pub struct World {
 }
 
 fn options(seed: u64) -> Options {
-    let mut options = Options { seed, max_concurrent_reconciles: crate::slots(seed), ..support::options() };
+    let mut options =
+        Options { seed, max_concurrent_reconciles: crate::slots(seed), ..test_support::options() };
     options.target = Options::default().target;
     // Longer than the steps of a story, so that a Target keeps the Release while it is not bound.
     options.target.removal_delay = Duration::from_mins(15);
@@ -204,7 +205,7 @@ impl World {
         self.weather.lock().unwrap().writes_left = None;
         (self.controller, self.is_down) = (format!("controller-{}", self.log.len()), false);
         self.sim.running =
-            support::start(&self.sim.server, &self.sim.store, options(self.seed), &self.controller);
+            test_support::start(&self.sim.server, &self.sim.store, options(self.seed), &self.controller);
     }
 
     pub async fn patch_release(&self, spec: Value) {

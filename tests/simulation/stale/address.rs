@@ -9,9 +9,8 @@ use kube::client::Body;
 use kube_embedded::Server;
 use serde_json::json;
 use solar_controller::adapters::kubernetes::{Api, bounded};
+use test_support::writes;
 use tower::{BoxError, ServiceExt as _};
-
-use crate::support::writes;
 
 /// It has no server while that is down.
 #[derive(Clone, Default)]

@@ -3,8 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
-
-use crate::support::Simulation;
+use test_support::Simulation;
 
 pub const LOST_WORKLOAD: &str = "a bound workload is uninstalled";
 pub const LOST_TAG: &str = "a bound tag is deleted";

@@ -21,9 +21,9 @@ use tempfile::TempDir;
 use self::address::Address;
 use self::judge::{Judge, text};
 pub use self::judge::{LOST_TAG, LOST_WORKLOAD};
-use crate::scene::{HERE, install_platform, install_target, object, pass};
 use crate::story::{in_system, install_crds, on_own_thread, paused_runtime};
-use crate::support::{self, Simulation};
+use test_support::Simulation;
+use test_support::scene::{HERE, install_platform, install_target, object, pass};
 
 const TARGETS: [&str; 2] = ["one", "two"];
 const EPISODES: u32 = 3;
@@ -83,10 +83,10 @@ impl World {
         address.set(Some(&server));
 
         let mut options =
-            Options { seed, max_concurrent_reconciles: crate::slots(seed), ..support::options() };
+            Options { seed, max_concurrent_reconciles: crate::slots(seed), ..test_support::options() };
         options.target.removal_delay = Duration::from_secs(rng.choice([0, 200]).unwrap());
         options.target.stale_grace = Duration::from_secs(rng.choice([0, 200]).unwrap());
-        let ports = support::ports(
+        let ports = test_support::ports(
             &server,
             store.client("controller"),
             "controller",

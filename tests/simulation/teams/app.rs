@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
+use test_support::{REGISTRY, object};
 
 use super::versions::{Following, INDEX};
-use crate::support::{REGISTRY, object};
 
 /// The Targets. The first is the canary.
 pub const SITES: [&str; 3] = ["edge-0", "edge-1", "edge-2"];

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use test_support::scene::pass;
+
 use super::app::{ALL, App, CART, DATABASE, Mistake, WEB};
 use super::events::NEXT_LOOKUP;
 use super::git::{is_orphan, path};
 use super::judge::{DELAY, Verdict, commit, gives_way};
 use super::site::{Link, Site};
 use super::world::World;
-use crate::scene::pass;
 
 /// The seconds in which a calm controller delivers a commit, even if a removal has to go first.
 const REACTION: u64 = 2 * DELAY;

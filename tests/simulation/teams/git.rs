@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use test_support::Simulation;
 use tokio::time::Instant;
 
 use crate::fleet::{USER_KINDS, plural};
-use crate::support::Simulation;
 
 /// The label of the objects that it has applied.
 const APPLIED: &str = "from-git";

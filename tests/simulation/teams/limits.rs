@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use flux_model::Event;
 use serde_json::{Value, json};
+use test_support::REGISTRY;
 
 use super::app::{CART, Mistake, SITES};
 use super::judge::{Verdict, commit};
@@ -13,7 +14,6 @@ use super::site::News;
 use super::versions::INDEX;
 use super::world::World;
 use crate::person;
-use crate::support::REGISTRY;
 
 const CHECK: &str = "release-manager";
 const PRODUCTION: &str = SITES[2];

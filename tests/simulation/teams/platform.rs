@@ -3,12 +3,12 @@
 use oci_embedded::RegistryStore;
 use oci_registry::{Artifact, Endpoint};
 use serde_json::{Value, json};
+use test_support::components::tgz;
+use test_support::scene::{registry, secret};
+use test_support::signing::signing_secret;
+use test_support::{REGISTRY, object};
 
 use super::app::{ALL, CART, SITES, VERSIONS, built_version};
-use crate::components::tgz;
-use crate::scene::{registry, secret};
-use crate::signing::signing_secret;
-use crate::support::{REGISTRY, object};
 
 /// Returns the objects that are not in git.
 pub fn foundations() -> Vec<Value> {

@@ -10,6 +10,8 @@ use kube_embedded::{FaultPlan, Server, TokioClock};
 use oci_embedded::{Access, Behaviour, Fault, RegistryStore};
 use solar_controller::actors::app::Options;
 use solar_controller::actors::root::Running;
+use test_support::Simulation;
+use test_support::scene::pass;
 
 use super::app::{ALL, App, SITES};
 use super::git::Git;
@@ -20,9 +22,7 @@ use super::site::Site;
 use super::statuses::Statuses;
 use super::versions::{self, Versions};
 use super::{Plot, platform};
-use crate::scene::pass;
 use crate::story::install_crds;
-use crate::support::{self, Simulation};
 use crate::trace::Keep;
 use crate::weather::Weather;
 
@@ -67,7 +67,7 @@ fn options(seed: u64, checks_tags: bool) -> Options {
     // A story is much shorter than a day.
     target.restore_lasts = Duration::from_mins(4);
     let mut options =
-        Options { seed, target, passivate_after, max_concurrent_reconciles, ..support::options() };
+        Options { seed, target, passivate_after, max_concurrent_reconciles, ..test_support::options() };
     // The check after a start is how a Target without a change learns of a restore.
     options.artifact.check_interval = checks_tags.then_some(Duration::from_hours(6));
     options
@@ -76,7 +76,7 @@ fn options(seed: u64, checks_tags: bool) -> Options {
 /// Starts a controller that also reaches the Helm repository.
 fn start(server: &Server, store: &RegistryStore, options: Options, name: &str) -> Running {
     let registry = store.client(name).wrap_transport(|inner| versions::with_index(inner, store.clone()));
-    support::start_with(server, registry, options, name, Default::default(), server.now())
+    test_support::start_with(server, registry, options, name, Default::default(), server.now())
 }
 
 /// Returns a management cluster that has the objects in `file`, or else none from git.

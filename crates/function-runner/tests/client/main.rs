@@ -1,7 +1,7 @@
 //! The client against a gRPC server that does what networks and function runners do.
 
-mod grpc_go;
-mod server;
+#[cfg(feature = "all-tests")]
+mod system;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use function_runner::{DEFAULT_DEADLINE, FunctionRunnerClient, Options};
 use krm::{FunctionError, FunctionOutput, FunctionRequest, FunctionRunner as _};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
-use server::{Health, Server};
+use test_bed::function_server::{Health, Server};
 use tokio::net::TcpListener;
 use tokio::runtime::{Handle, Runtime};
 use tokio_rustls::TlsAcceptor;

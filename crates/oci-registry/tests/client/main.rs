@@ -1,16 +1,20 @@
 //! The client against the embedded registry, over HTTP and in memory, and against real registries.
 
 mod auth;
-mod distribution;
 mod downloads;
 mod faults;
 mod image_layout;
 mod like_helm_and_oras;
 mod new_repository;
 mod port;
-mod proxied;
 mod same_registry;
 mod support;
 mod transfers;
 mod untag;
 mod wire;
+
+#[cfg(feature = "all-tests")]
+mod system {
+    mod distribution;
+    mod proxied;
+}

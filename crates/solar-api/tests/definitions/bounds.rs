@@ -6,7 +6,7 @@ use crate::changes::on_change;
 use crate::forms::forms;
 use crate::full::{Full, full};
 use crate::rules::rules;
-use crate::support::{Api, definition, definitions, object, refusal, run};
+use crate::support::{Api, ServerKind, definition, definitions, object, on_both_servers, refusal};
 
 /// A place in an object.
 #[derive(Clone, Debug)]
@@ -274,9 +274,8 @@ async fn write(api: &Api, full: &Full, name: &str, pointer: &str, value: &Value)
     api.replace(full.plural, &format!("{name}/status"), &stored).await
 }
 
-#[test]
-fn every_rule_of_the_schemas_refuses_invalid_values() {
-    run(async |api| {
+fn every_rule_of_the_schemas_refuses_invalid_values(server: ServerKind) {
+    server.run(async |api| {
         let mut tried = 0;
         for (number, full) in full().into_iter().enumerate() {
             let schema = root_schema(full.kind);
@@ -362,4 +361,8 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
         }
     }
     assert_eq!(count, 32);
+}
+
+on_both_servers! {
+    every_rule_of_the_schemas_refuses_invalid_values,
 }

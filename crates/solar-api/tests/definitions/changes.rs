@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{good_of, object, on_embedded, refusal, run, with};
+use crate::support::{ServerKind, good_of, object, on_both_servers, on_embedded, refusal, with};
 
 /// Kind, the fields to set first, the refused patch, and the error.
 pub type OnChange = (&'static str, Value, Value, &'static str);
@@ -124,9 +124,8 @@ pub fn on_change() -> Vec<OnChange> {
     ]
 }
 
-#[test]
-fn immutable_fields_are_refused_with_a_way_to_continue() {
-    run(async |api| {
+fn immutable_fields_are_refused_with_a_way_to_continue(server: ServerKind) {
+    server.run(async |api| {
         for (number, (kind, set, patch, says)) in on_change().into_iter().enumerate() {
             let (plural, mut spec) = good_of(kind);
             for (field, value) in set.as_object().unwrap() {
@@ -143,9 +142,10 @@ fn immutable_fields_are_refused_with_a_way_to_continue() {
     });
 }
 
-#[test]
-fn a_unique_name_a_lifecycle_and_a_revision_may_be_set_later_and_a_registry_reference_may_move() {
-    run(async |api| {
+fn a_unique_name_a_lifecycle_and_a_revision_may_be_set_later_and_a_registry_reference_may_move(
+    server: ServerKind,
+) {
+    server.run(async |api| {
         for (kind, patch) in [
             ("Release", json!({ "spec": { "uniqueName": "web" } })),
             ("RenderArtifact", json!({ "spec": { "registryRef": { "name": "r" } } })),
@@ -161,9 +161,8 @@ fn a_unique_name_a_lifecycle_and_a_revision_may_be_set_later_and_a_registry_refe
     });
 }
 
-#[test]
-fn a_unique_name_can_be_removed_by_null_or_by_omission() {
-    run(async |api| {
+fn a_unique_name_can_be_removed_by_null_or_by_omission(server: ServerKind) {
+    server.run(async |api| {
         let (plural, mut spec) = good_of("Release");
         spec["uniqueName"] = json!("web");
         let mut named = api.create(plural, &object("Release", "named", &spec)).await.unwrap();
@@ -178,9 +177,8 @@ fn a_unique_name_can_be_removed_by_null_or_by_omission() {
     });
 }
 
-#[test]
-fn a_grant_may_list_groups_and_kinds_that_the_controller_does_not_know() {
-    run(async |api| {
+fn a_grant_may_list_groups_and_kinds_that_the_controller_does_not_know(server: ServerKind) {
+    server.run(async |api| {
         let (plural, mut spec) = good_of("ReferenceGrant");
         api.create(plural, &object("ReferenceGrant", "wider", &spec)).await.unwrap();
         let route = json!({ "group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "namespace": "web" });
@@ -218,4 +216,11 @@ fn a_registry_from_before_its_hostname_was_checked_can_be_labelled_and_corrected
         let taken = patch(json!({ "spec": good })).await;
         assert!(taken.is_ok(), "{taken:?}");
     });
+}
+
+on_both_servers! {
+    immutable_fields_are_refused_with_a_way_to_continue,
+    a_unique_name_a_lifecycle_and_a_revision_may_be_set_later_and_a_registry_reference_may_move,
+    a_unique_name_can_be_removed_by_null_or_by_omission,
+    a_grant_may_list_groups_and_kinds_that_the_controller_does_not_know,
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{good, good_of, object, refusal, run, with};
+use crate::support::{ServerKind, good, good_of, object, on_both_servers, refusal, with};
 
 /// The required fields of each kind.
 const REQUIRED: [(&str, &[&str]); 12] = [
@@ -116,9 +116,8 @@ fn shown(pointer: &str) -> String {
     format!("spec{}", pointer.replace("/0", "[0]").replace('/', "."))
 }
 
-#[test]
-fn exactly_the_required_fields_must_be_present() {
-    run(async |api| {
+fn exactly_the_required_fields_must_be_present(server: ServerKind) {
+    server.run(async |api| {
         for (kind, plural, spec) in good() {
             let taken = api.create(plural, &object(kind, "bare", &spec)).await;
             assert!(taken.is_ok(), "{kind}: {taken:?}");
@@ -135,9 +134,8 @@ fn exactly_the_required_fields_must_be_present() {
     });
 }
 
-#[test]
-fn values_that_are_too_long_are_refused() {
-    run(async |api| {
+fn values_that_are_too_long_are_refused(server: ServerKind) {
+    server.run(async |api| {
         for (number, (kind, pointer, longest)) in LONGEST.into_iter().enumerate() {
             let (plural, mut spec) = good_of(kind);
             if pointer.starts_with("/solarSecretRef/") {
@@ -153,4 +151,9 @@ fn values_that_are_too_long_are_refused() {
             assert_eq!(said, refusal(kind, "long", &[&fault]));
         }
     });
+}
+
+on_both_servers! {
+    exactly_the_required_fields_must_be_present,
+    values_that_are_too_long_are_refused,
 }

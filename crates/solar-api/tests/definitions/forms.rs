@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use solar_api::malformed_text;
 
-use crate::support::{good_of, object, run, with};
+use crate::support::{ServerKind, good_of, object, on_both_servers, with};
 
 const LABEL: &str = "lower-case letters, digits and inner hyphens, such as web-1";
 const NAME: &str = "lower-case letters, digits, and inner hyphens and dots, such as web-1.eu";
@@ -100,9 +100,8 @@ pub fn forms() -> Vec<(&'static str, &'static str, Value, Value, &'static str)> 
     ]
 }
 
-#[test]
-fn a_text_with_a_wrong_form_is_answered_with_a_sentence_and_an_example() {
-    run(async |api| {
+fn a_text_with_a_wrong_form_is_answered_with_a_sentence_and_an_example(server: ServerKind) {
+    server.run(async |api| {
         for (number, (kind, pointer, good, bad, wanted)) in forms().into_iter().enumerate() {
             let (plural, mut spec) = good_of(kind);
             if pointer == "/chart" {
@@ -120,4 +119,8 @@ fn a_text_with_a_wrong_form_is_answered_with_a_sentence_and_an_example() {
             assert!(said.starts_with("spec.") && said.ends_with(&wanted), "{bad}: {said}");
         }
     });
+}
+
+on_both_servers! {
+    a_text_with_a_wrong_form_is_answered_with_a_sentence_and_an_example,
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{object, refusal, run};
+use crate::support::{ServerKind, object, on_both_servers, refusal};
 
 /// An object with all fields set.
 pub struct Full {
@@ -658,9 +658,8 @@ fn package_resources() -> Full {
     }
 }
 
-#[test]
-fn every_field_is_stored_as_it_was_written() {
-    run(async |api| {
+fn every_field_is_stored_as_it_was_written(server: ServerKind) {
+    server.run(async |api| {
         for (number, full) in full().into_iter().enumerate() {
             let (kind, name) = (full.kind, format!("full-{number}"));
             let created = api.create(full.plural, &object(kind, &name, &full.spec)).await.unwrap();
@@ -677,9 +676,8 @@ fn every_field_is_stored_as_it_was_written() {
     });
 }
 
-#[test]
-fn every_row_shows_what_its_columns_name() {
-    run(async |api| {
+fn every_row_shows_what_its_columns_name(server: ServerKind) {
+    server.run(async |api| {
         for (number, full) in full().into_iter().enumerate() {
             let (kind, name) = (full.kind, format!("full-{number}"));
             api.create(full.plural, &object(kind, &name, &full.spec)).await.unwrap();
@@ -701,9 +699,8 @@ fn every_row_shows_what_its_columns_name() {
     });
 }
 
-#[test]
-fn a_partial_status_gets_its_defaults() {
-    run(async |api| {
+fn a_partial_status_gets_its_defaults(server: ServerKind) {
+    server.run(async |api| {
         for (kind, begun, wanted) in [
             (
                 "Target",
@@ -734,9 +731,8 @@ fn a_partial_status_gets_its_defaults() {
     });
 }
 
-#[test]
-fn two_conditions_of_one_type_are_refused() {
-    run(async |api| {
+fn two_conditions_of_one_type_are_refused(server: ServerKind) {
+    server.run(async |api| {
         for (number, full) in
             full().into_iter().enumerate().filter(|(_, full)| !full.status["conditions"].is_null())
         {
@@ -753,9 +749,8 @@ fn two_conditions_of_one_type_are_refused() {
     });
 }
 
-#[test]
-fn a_selectable_field_finds_only_matching_objects() {
-    run(async |api| {
+fn a_selectable_field_finds_only_matching_objects(server: ServerKind) {
+    server.run(async |api| {
         for (kind, pointer) in [
             ("ComponentVersion", "/componentRef/name"),
             ("RegistryBinding", "/targetRef/name"),
@@ -791,4 +786,12 @@ fn a_selectable_field_finds_only_matching_objects() {
             api.list("releases", "fieldSelector=spec.priority%3D1", "application/json").await.unwrap_err();
         assert_eq!(said, "400");
     });
+}
+
+on_both_servers! {
+    every_field_is_stored_as_it_was_written,
+    every_row_shows_what_its_columns_name,
+    a_partial_status_gets_its_defaults,
+    two_conditions_of_one_type_are_refused,
+    a_selectable_field_finds_only_matching_objects,
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::support::{Api, good_of, object, refusal, run, with};
+use crate::support::{Api, ServerKind, good_of, object, on_both_servers, refusal, with};
 
 /// Kind, field, accepted values, refused values, and the error.
 pub type Rule = (&'static str, &'static str, Value, Value, String);
@@ -244,18 +244,16 @@ async fn check(api: &Api, number: usize, (kind, pointer, good, bad, fault): Rule
     assert_eq!(said, refusal(kind, "bad", &[&fault]), "{kind} {pointer}");
 }
 
-#[test]
-fn each_rule_accepts_valid_values_and_names_the_field_of_invalid_ones() {
-    run(async |api| {
+fn each_rule_accepts_valid_values_and_names_the_field_of_invalid_ones(server: ServerKind) {
+    server.run(async |api| {
         for (number, rule) in rules().into_iter().enumerate() {
             check(&api, number, rule).await;
         }
     });
 }
 
-#[test]
-fn safe_defaults_need_a_namespace_and_no_other_value_exists() {
-    run(async |api| {
+fn safe_defaults_need_a_namespace_and_no_other_value_exists(server: ServerKind) {
+    server.run(async |api| {
         for (defaults, namespace, expected) in [
             ("Safe", json!(null), Some("spec.defaults needs spec.targetNamespace")),
             ("Safe", json!(""), Some("spec.defaults needs spec.targetNamespace")),
@@ -270,9 +268,8 @@ fn safe_defaults_need_a_namespace_and_no_other_value_exists() {
     });
 }
 
-#[test]
-fn a_folder_is_refused_with_the_name_of_the_command_that_builds_it() {
-    run(async |api| {
+fn a_folder_is_refused_with_the_name_of_the_command_that_builds_it(server: ServerKind) {
+    server.run(async |api| {
         for (chart, fault) in refused_charts() {
             let said = api.create("releases", &object("Release", "bad", &json!({ "chart": chart }))).await;
             assert_eq!(said, Err(refusal("Release", "bad", &[&fault])));
@@ -280,18 +277,16 @@ fn a_folder_is_refused_with_the_name_of_the_command_that_builds_it() {
     });
 }
 
-#[test]
-fn a_value_of_another_type_is_refused() {
-    run(async |api| {
+fn a_value_of_another_type_is_refused(server: ServerKind) {
+    server.run(async |api| {
         for (number, rule) in types().into_iter().enumerate() {
             check(&api, number, rule).await;
         }
     });
 }
 
-#[test]
-fn names_must_not_be_empty() {
-    run(async |api| {
+fn names_must_not_be_empty(server: ServerKind) {
+    server.run(async |api| {
         for (number, (kind, pointer)) in NOT_EMPTY.into_iter().enumerate() {
             let field = format!("spec{}", pointer.replace("/0", "[0]").replace('/', "."));
             check(&api, number, (kind, pointer, json!("a"), json!(""), empty(&field))).await;
@@ -299,9 +294,8 @@ fn names_must_not_be_empty() {
     });
 }
 
-#[test]
-fn a_webhook_path_needs_a_flavor() {
-    run(async |api| {
+fn a_webhook_path_needs_a_flavor(server: ServerKind) {
+    server.run(async |api| {
         let (plural, mut spec) = good_of("Registry");
         spec["webhookPath"] = json!("/hook");
         spec["flavor"] = json!("");
@@ -312,8 +306,7 @@ fn a_webhook_path_needs_a_flavor() {
     });
 }
 
-#[test]
-fn a_hostname_is_a_host_with_an_optional_port_and_path() {
+fn a_hostname_is_a_host_with_an_optional_port_and_path(server: ServerKind) {
     let accepted = [
         "registry.example",
         "Registry.Example.",
@@ -354,7 +347,7 @@ fn a_hostname_is_a_host_with_an_optional_port_and_path() {
         ":5000",
         "[::1",
     ];
-    run(async |api| {
+    server.run(async |api| {
         let (plural, spec) = good_of("Registry");
         for (number, host) in accepted.into_iter().enumerate() {
             let registry =
@@ -370,9 +363,8 @@ fn a_hostname_is_a_host_with_an_optional_port_and_path() {
     });
 }
 
-#[test]
-fn a_scan_interval_is_a_duration() {
-    run(async |api| {
+fn a_scan_interval_is_a_duration(server: ServerKind) {
+    server.run(async |api| {
         let (plural, mut spec) = good_of("Registry");
         for text in ["often", "30", "-1s", "1 h", "1d", ""] {
             spec["scanInterval"] = json!(text);
@@ -388,9 +380,8 @@ fn a_scan_interval_is_a_duration() {
     });
 }
 
-#[test]
-fn a_render_task_has_exactly_the_input_that_its_type_names() {
-    run(async |api| {
+fn a_render_task_has_exactly_the_input_that_its_type_names(server: ServerKind) {
+    server.run(async |api| {
         let (plural, release) = good_of("RenderTask");
         let bootstrap_input = json!({
             "chart": { "name": "bootstrap-t", "version": "v0.0.1" },
@@ -427,4 +418,16 @@ fn a_render_task_has_exactly_the_input_that_its_type_names() {
         let fault = "spec.bootstrap.input.releases.web.digest: Required value";
         assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
     });
+}
+
+on_both_servers! {
+    each_rule_accepts_valid_values_and_names_the_field_of_invalid_ones,
+    safe_defaults_need_a_namespace_and_no_other_value_exists,
+    a_folder_is_refused_with_the_name_of_the_command_that_builds_it,
+    a_value_of_another_type_is_refused,
+    names_must_not_be_empty,
+    a_webhook_path_needs_a_flavor,
+    a_hostname_is_a_host_with_an_optional_port_and_path,
+    a_scan_interval_is_a_duration,
+    a_render_task_has_exactly_the_input_that_its_type_names,
 }

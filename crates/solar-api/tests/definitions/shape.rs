@@ -3,7 +3,7 @@
 use kube::ResourceExt as _;
 use serde_json::json;
 
-use crate::support::{definition, good_of, object, run};
+use crate::support::{ServerKind, definition, good_of, object, on_both_servers};
 
 #[test]
 fn every_kind_has_its_short_name_columns_and_selectable_fields() {
@@ -108,9 +108,8 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
     }
 }
 
-#[test]
-fn omitted_fields_have_their_defaults() {
-    run(async |api| {
+fn omitted_fields_have_their_defaults(server: ServerKind) {
+    server.run(async |api| {
         let defaults = [
             ("Registry", "/spec/plainHTTP", json!(false)),
             ("Release", "/spec/priority", json!(0)),
@@ -131,9 +130,8 @@ fn omitted_fields_have_their_defaults() {
     });
 }
 
-#[test]
-fn unknown_fields_outside_of_values_and_userdata_are_pruned() {
-    run(async |api| {
+fn unknown_fields_outside_of_values_and_userdata_are_pruned(server: ServerKind) {
+    server.run(async |api| {
         for (kind, parent) in [
             ("Component", ""),
             ("ComponentVersion", "/resources/chart/helm"),
@@ -154,9 +152,10 @@ fn unknown_fields_outside_of_values_and_userdata_are_pruned() {
     });
 }
 
-#[test]
-fn package_revisions_are_shown_and_selected_as_those_of_porch_and_say_whether_they_are_ready() {
-    run(async |api| {
+fn package_revisions_are_shown_and_selected_as_those_of_porch_and_say_whether_they_are_ready(
+    server: ServerKind,
+) {
+    server.run(async |api| {
         let (plural, spec) = good_of("PackageRevision");
         let mut revision = object("PackageRevision", "latest", &spec);
         revision["metadata"]["labels"] = json!({ solar_api::names::LATEST_REVISION_LABEL: "true" });
@@ -182,4 +181,10 @@ fn package_revisions_are_shown_and_selected_as_those_of_porch_and_say_whether_th
     });
     let names = &definition("PackageRevision").spec.names;
     assert_eq!(names.short_names.as_deref(), Some(&["rpkg".to_owned()][..]));
+}
+
+on_both_servers! {
+    omitted_fields_have_their_defaults,
+    unknown_fields_outside_of_values_and_userdata_are_pruned,
+    package_revisions_are_shown_and_selected_as_those_of_porch_and_say_whether_they_are_ready,
 }

@@ -149,18 +149,43 @@ pub fn on_embedded(test: impl AsyncFn(Server, Api)) {
     });
 }
 
-/// Runs a test on the embedded server, and on a real one if it exists.
-pub fn run(test: impl AsyncFn(Api)) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
-        test(Api::embedded().await.1).await;
-        if let Some(real) = Api::real().await {
-            // The message of a failure does not name the server.
-            eprintln!("on the real server:");
-            test(real).await;
-        }
-    });
+/// The API server of a test.
+#[derive(Clone, Copy)]
+pub enum ServerKind {
+    Embedded,
+    #[cfg_attr(not(feature = "all-tests"), allow(dead_code, reason = "only system tests use it"))]
+    Real,
 }
+
+impl ServerKind {
+    /// Runs a test on this server, if it exists.
+    pub fn run(self, test: impl AsyncFn(Api)) {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(async {
+            let api = match self {
+                Self::Embedded => Some(Api::embedded().await.1),
+                Self::Real => Api::real().await,
+            };
+            if let Some(api) = api {
+                test(api).await;
+            }
+        });
+    }
+}
+
+/// Defines two tests for each of these functions, one for each [`ServerKind`].
+macro_rules! on_both_servers {
+    ($($case:ident,)*) => {
+        mod embedded {
+            $(#[test] fn $case() { super::$case(super::ServerKind::Embedded); })*
+        }
+        #[cfg(feature = "all-tests")]
+        mod system {
+            $(#[test] fn $case() { super::$case(super::ServerKind::Real); })*
+        }
+    };
+}
+pub(crate) use on_both_servers;
 
 /// Kind, plural, and the spec of a valid object.
 pub fn good() -> Vec<(&'static str, &'static str, Value)> {

@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use flux_model::{Event, Workload};
 use serde_json::Value;
 use solar_controller::cli::dev::cluster::StoredCharts;
+use test_support::Simulation;
 
 use super::super::app::CART;
 use super::super::judge::{Apps, Verdict, commit};
 use super::super::site::{Link, News, Site};
 use super::{FOLLOWERS, PRODUCTION};
-use crate::support::Simulation;
 
 /// A version with the commit of its values. All versions have the same length, so they sort as text.
 type Content = (String, u64);

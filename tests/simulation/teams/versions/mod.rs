@@ -7,14 +7,14 @@ mod judge;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use judge::Judge;
 use oci_embedded::RegistryStore;
 use oci_registry::{Transport, TransportError};
 use serde_json::{Value, json};
+use test_support::{REGISTRY, object};
 
 use super::app::{CART, DATABASE, SITES, Source};
 use super::judge::Apps;
-use crate::support::{REGISTRY, object};
-use judge::Judge;
 
 /// The address of the Helm repository.
 pub const INDEX: &str = "https://helm.example";

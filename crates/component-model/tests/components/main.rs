@@ -1,0 +1,4 @@
+//! Descriptors of components, and their values templates.
+
+mod descriptors;
+mod templates;

@@ -1,0 +1,4 @@
+//! Fetching folders. The tests need git, because it is their server.
+
+#[cfg(feature = "all-tests")]
+mod system;

@@ -1,0 +1,4 @@
+//! Availability checks of ComponentVersions: over real HTTP, and in virtual time.
+
+mod checks;
+mod http;

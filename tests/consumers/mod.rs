@@ -1,0 +1,22 @@
+//! Tests with the tools of users: helm, Flux and kubectl, with real servers.
+
+mod chart;
+mod discovery;
+mod flux;
+mod folders;
+mod helm;
+mod kubectl;
+mod lookups;
+mod model;
+mod moving;
+mod packages;
+mod readme;
+mod reports;
+mod review;
+mod rollouts;
+mod settings;
+mod signing;
+mod story;
+mod teams;
+mod tutorial;
+mod workflows;

@@ -1,0 +1,10 @@
+//! Stories of the controller for each of its main jobs, and checks of the repository. They run unoptimized, so keep them small.
+
+mod architecture;
+pub mod artifacts;
+mod availability;
+mod dev;
+mod jobs;
+mod required_packages;
+pub mod stages;
+mod targets;

@@ -1,0 +1,69 @@
+//! The packages that this project must be built on.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+const REQUIRED: [&str; 10] =
+    ["actix", "kube", "tokio", "oci-client", "sha2", "serde", "dashmap", "governor", "tracing", "metrics"];
+
+/// Returns the packages of the program, without features and tests, as far as `options` select them.
+fn tree(options: &[&str]) -> String {
+    let output = Command::new(env!("CARGO"))
+        .args([
+            "tree",
+            "--edges",
+            "normal",
+            "--prefix",
+            "none",
+            "--no-default-features",
+            "--locked",
+            "--offline",
+        ])
+        .args(options)
+        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .output()
+        .expect("cargo runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    String::from_utf8(output.stdout).expect("cargo writes UTF-8")
+}
+
+/// Returns whether a file below `path` contains `text` outside of comments and before its tests.
+fn uses(path: &Path, text: &str) -> bool {
+    if path.is_dir() {
+        return fs::read_dir(path).unwrap().any(|entry| uses(&entry.unwrap().path(), text));
+    }
+    let source = fs::read_to_string(path).unwrap_or_default();
+    let mut code = source.lines().take_while(|line| *line != "#[cfg(test)]");
+    code.any(|line| !line.trim_start().starts_with("//") && line.contains(text))
+}
+
+#[test]
+fn code_of_the_program_uses_each_required_package() {
+    let root = env!("CARGO_MANIFEST_DIR");
+    // Only the crates of this project are shown with a folder.
+    let all = tree(&["--package", "solar-controller"]);
+    let own: BTreeMap<&str, &str> = all
+        .lines()
+        .filter_map(|line| Some((line.split(' ').next()?, line[line.find(root)?..].split(')').next()?)))
+        .collect();
+    let crates: Vec<(String, PathBuf)> = own
+        .into_iter()
+        .map(|(name, folder)| (tree(&["--package", name, "--depth", "1"]), Path::new(folder).join("src")))
+        .collect();
+    for package in REQUIRED {
+        let is_package = |line: &str| line.split(' ').next() == Some(package);
+        let mut dependents = crates.iter().filter(|(dependencies, _)| dependencies.lines().any(is_package));
+        let path = format!("{}::", package.replace('-', "_"));
+        assert!(dependents.any(|(_, folder)| uses(folder, &path)), "no crate of the program uses {package}");
+    }
+}
+
+#[test]
+fn tls_needs_neither_openssl_nor_aws_lc() {
+    let packages = tree(&["--package", "solar-controller"]);
+    for banned in ["openssl-sys ", "aws-lc-sys "] {
+        assert!(!packages.lines().any(|line| line.starts_with(banned)), "{banned}");
+    }
+}
