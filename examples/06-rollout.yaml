@@ -2,17 +2,17 @@
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Release
 metadata:
-  name: shop
+  name: sales
   namespace: fleet
 spec:
   defaults: Safe
   componentVersionRef:
     name: podinfo-6.7.0
-  uniqueName: shop
-  targetNamespace: shop
+  uniqueName: sales
+  targetNamespace: sales
   helm:
-    releaseName: shop
-    storageNamespace: shop
+    releaseName: sales
+    storageNamespace: sales
   values:
     replicaCount: 2
   valuesFromTarget:
@@ -24,7 +24,7 @@ spec:
       - name: canary
         targetSelector:
           matchLabels:
-            shop: canary
+            sales: canary
         soak: 10s
       - name: rest
         batchSize: 2
@@ -32,77 +32,87 @@ spec:
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Profile
 metadata:
-  name: shop
+  name: sales
   namespace: fleet
 spec:
   releaseRef:
-    name: shop
+    name: sales
   targetSelector:
     matchExpressions:
-      - key: shop
+      - key: sales
         operator: Exists
 ---
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Target
 metadata:
-  name: shop-0
+  name: sales-0
   namespace: fleet
   labels:
-    shop: canary
+    sales: canary
     solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
     namespace: platform
+  userdata:
+    site: bremen
 ---
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Target
 metadata:
-  name: shop-1
+  name: sales-1
   namespace: fleet
   labels:
-    shop: fleet
+    sales: fleet
     solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
     namespace: platform
+  userdata:
+    site: dresden
 ---
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Target
 metadata:
-  name: shop-2
+  name: sales-2
   namespace: fleet
   labels:
-    shop: fleet
+    sales: fleet
     solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
     namespace: platform
+  userdata:
+    site: essen
 ---
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Target
 metadata:
-  name: shop-3
+  name: sales-3
   namespace: fleet
   labels:
-    shop: fleet
+    sales: fleet
     solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
     namespace: platform
+  userdata:
+    site: kiel
 ---
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Target
 metadata:
-  name: shop-4
+  name: sales-4
   namespace: fleet
   labels:
-    shop: fleet
+    sales: fleet
     solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
     namespace: platform
+  userdata:
+    site: ulm

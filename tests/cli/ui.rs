@@ -32,9 +32,9 @@ pub(super) fn request(address: &str, line: &str, host: &str) -> String {
     response
 }
 
-/// Pauses and undoes the rollout of `fleet/shop`, which waits for an approval.
+/// Pauses and undoes the rollout of `fleet/sales`, which waits for an approval.
 fn steer(browser: &mut Browser, url: &str, kubectl: &impl Fn(&str)) {
-    let release = format!("{url}/releases/fleet/shop");
+    let release = format!("{url}/releases/fleet/sales");
     let ask = |browser: &mut Browser, label: &str, texts: &[&str]| {
         let button =
             format!("[...document.querySelectorAll('a.button')].find(it => it.innerText == '{label}')");
@@ -66,8 +66,8 @@ fn steer(browser: &mut Browser, url: &str, kubectl: &impl Fn(&str)) {
     // The revision is withdrawn while the question is open. A resume would now roll it out again.
     let revision = browser.get("new URLSearchParams(location.search).get('revision')");
     let request = serde_json::json!({ "id": "test", "revision": revision, "action": "Undo" });
-    kubectl(&format!("annotate release shop 'solar.opendefense.cloud/rollout-request={request}'"));
-    kubectl("wait release/shop --for=jsonpath={.status.rollout.withdrawn[0].revision} --timeout=2m");
+    kubectl(&format!("annotate release sales 'solar.opendefense.cloud/rollout-request={request}'"));
+    kubectl("wait release/sales --for=jsonpath={.status.rollout.withdrawn[0].revision} --timeout=2m");
     confirm(browser);
     browser.shows(&["Nothing was changed", "has become withdrawn"]);
 
@@ -93,10 +93,10 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
 
     kubectl("create -f examples/06-rollout.yaml --validate=false");
     browser.until("document.title.startsWith('9 of 9 Targets are ready')");
-    kubectl("wait release/shop --for=condition=RolledOut --timeout=2m");
-    let stages = r#"[{"name":"canary","targetSelector":{"matchLabels":{"shop":"canary"}},"soak":"1s"},{"name":"rest","approval":"Manual"}]"#;
+    kubectl("wait release/sales --for=condition=RolledOut --timeout=2m");
+    let stages = r#"[{"name":"canary","targetSelector":{"matchLabels":{"sales":"canary"}},"soak":"1s"},{"name":"rest","approval":"Manual"}]"#;
     patch(
-        "release shop",
+        "release sales",
         &format!(r#"{{"componentVersionRef":{{"name":"podinfo-6.7.1"}},"rollout":{{"stages":{stages}}}}}"#),
     );
     patch("release web-next", r#"{"values":{"simulatedFailure":"out of memory","password":"hunter2"}}"#);
@@ -104,7 +104,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     kubectl("label target edge-1 --overwrite solar.opendefense.cloud/simulate=silent");
     browser.shows(&[
         "3 of 9 Targets need attention",
-        "rollout approve fleet/shop --revision r",
+        "rollout approve fleet/sales --revision r",
         "1 of 1 done",
         "0 of 4 done",
         "Behind",
@@ -120,7 +120,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     let names = "[...document.querySelectorAll('.grid tbody th')].map(it => it.innerText.slice(6)).join(' ')";
     for (query, expected) in [
         ("state=failed", "lab staging"),
-        ("label=shop%3Dcanary", "shop-0"),
+        ("label=sales%3Dcanary", "sales-0"),
         ("release=web-stable", "edge-1 edge-2"),
         ("namespace=other", ""),
     ] {
@@ -130,23 +130,23 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     for (name, path, texts) in [
         (
             "groups",
-            "/?group=label:shop",
-            &["shop=fleet 4 4 ready", "without this label 4 1 ready 1 silent 2 failed"][..],
+            "/?group=label:sales",
+            &["sales=fleet 4 4 ready", "without this label 4 1 ready 1 silent 2 failed"][..],
         ),
-        ("releases", "/releases", &["fleet/shop 6.7.1 1 installed 4 not yet AwaitingApproval"]),
+        ("releases", "/releases", &["fleet/sales 6.7.1 1 installed 4 not yet AwaitingApproval"]),
         (
             "release",
-            "/releases/fleet/shop",
+            "/releases/fleet/sales",
             &[
                 "6.7.0 Behind 4",
-                "6.7.1 Installed 1 fleet/shop-0",
+                "6.7.1 Installed 1 fleet/sales-0",
                 "New fleet/podinfo-6.7.1",
                 "Stable fleet/podinfo-6.7.0",
             ],
         ),
-        ("activity", "/activity", &["fleet/shop", "NewRevision", "AwaitingApproval", "InstallFailed"]),
+        ("activity", "/activity", &["fleet/sales", "NewRevision", "AwaitingApproval", "InstallFailed"]),
         ("manual", "/docs/troubleshoot/a-cluster-is-silent", &["## A cluster is silent"]),
-        ("catalog", "/catalog", &["example-com-greeter-1-0-0 Available", "fleet/shop (5 bindings)"]),
+        ("catalog", "/catalog", &["example-com-greeter-1-0-0 Available", "fleet/sales (5 bindings)"]),
         ("silent", "/targets/fleet/edge-1", &["Last report", "Check the agent on that cluster"]),
         (
             "target",
@@ -219,7 +219,7 @@ fn a_user_sees_a_note_for_all_that_is_missing_and_websites_see_nothing() {
     ] {
         let response = request(address, line, host);
         assert!(
-            response.starts_with(&format!("HTTP/1.1 {status}")) && !response.contains("shop-0"),
+            response.starts_with(&format!("HTTP/1.1 {status}")) && !response.contains("sales-0"),
             "{response}"
         );
     }

@@ -4,6 +4,7 @@ mod architecture;
 pub mod artifacts;
 mod availability;
 mod dev;
+mod examples;
 mod jobs;
 mod required_packages;
 pub mod stages;

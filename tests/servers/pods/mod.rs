@@ -139,25 +139,25 @@ fn two_replicas_and_the_agent_carry_a_rollout_through_a_change_of_the_leader() {
         .replace("soak: 10s", "soak: 1s");
     apply(&cluster, &rollout);
     let chart = |target: &str| expected_report(&cluster, target).releases.pop().and_then(|it| it.digest);
-    cluster.until("the canary has the Release", None, || chart("shop-0").is_some());
+    cluster.until("the canary has the Release", None, || chart("sales-0").is_some());
     for command in [
-        format!("agent-account {fleet}/shop-0 --secret"),
-        format!("bootstrap {fleet}/shop-0 --agent --agent-image {name}"),
+        format!("agent-account {fleet}/sales-0 --secret"),
+        format!("bootstrap {fleet}/sales-0 --agent --agent-image {name}"),
     ] {
         apply(&cluster, &as_admin(&cluster, program(), &command));
     }
     let mut agent = run_pods(&cluster, &bwrap, &image, "flux-system", 1).remove(0);
     cluster.until("the agent reports", None, || {
         agent.assert_running();
-        let report = cluster.get(&cluster.fleet("targetreports/shop-0")).unwrap_or_default();
+        let report = cluster.get(&cluster.fleet("targetreports/sales-0")).unwrap_or_default();
         report["spec"]["observedAt"].is_string()
     });
 
-    let first = chart("shop-0");
-    cluster.patch(&cluster.fleet("releases/shop"), &json!({ "spec": { "values": { "replicaCount": 3 } } }));
-    cluster.until("the canary has the change", None, || chart("shop-0") != first);
-    let changed = chart("shop-0");
-    let others = || (1..=4).filter(|number| chart(&format!("shop-{number}")) == changed).count();
+    let first = chart("sales-0");
+    cluster.patch(&cluster.fleet("releases/sales"), &json!({ "spec": { "values": { "replicaCount": 3 } } }));
+    cluster.until("the canary has the change", None, || chart("sales-0") != first);
+    let changed = chart("sales-0");
+    let others = || (1..=4).filter(|number| chart(&format!("sales-{number}")) == changed).count();
 
     let leads = |replica: &Container| {
         let lease =
@@ -171,7 +171,7 @@ fn two_replicas_and_the_agent_carry_a_rollout_through_a_change_of_the_leader() {
     cluster.until("the standby leads", None, || leads(&replicas[0]));
     assert_eq!(others(), 0, "the canary has not installed the change yet");
 
-    play_flux(&cluster, "shop-0");
+    play_flux(&cluster, "sales-0");
     cluster.until("the next batch has the change", None, || others() >= 2);
     assert!(replicas[0].passes("readinessProbe"));
     assert_eq!(agent.terminate(), Some(0), "{}", agent.log());
