@@ -1,6 +1,6 @@
 //! The packages that this project must be built on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,17 +10,12 @@ const REQUIRED: [&str; 10] =
 
 /// Returns the packages of the program, without features and tests, as far as `options` select them.
 fn tree(options: &[&str]) -> String {
+    cargo_tree(&[&["--edges", "normal", "--no-default-features"], options].concat())
+}
+
+fn cargo_tree(options: &[&str]) -> String {
     let output = Command::new(env!("CARGO"))
-        .args([
-            "tree",
-            "--edges",
-            "normal",
-            "--prefix",
-            "none",
-            "--no-default-features",
-            "--locked",
-            "--offline",
-        ])
+        .args(["tree", "--prefix", "none", "--locked", "--offline"])
         .args(options)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
@@ -66,4 +61,17 @@ fn tls_needs_neither_openssl_nor_aws_lc() {
     for banned in ["openssl-sys ", "aws-lc-sys "] {
         assert!(!packages.lines().any(|line| line.starts_with(banned)), "{banned}");
     }
+}
+
+/// A dependency with other features is compiled again, and so are all of its users.
+#[test]
+fn the_quick_tests_need_no_other_features_than_the_program() {
+    let features = |edges: &str| {
+        let lines = cargo_tree(&["--edges", edges, "--format", "{p}|{f}|"]);
+        let pairs = lines.lines().filter_map(|line| line.rsplit_once('|')?.0.split_once('|'));
+        pairs.map(|(package, features)| (package.to_owned(), features.to_owned())).collect::<BTreeSet<_>>()
+    };
+    let (program, tests) = (features("normal,build"), features("normal,build,dev"));
+    let changed: Vec<_> = program.difference(&tests).collect();
+    assert!(program.len() > 100 && changed.is_empty(), "a dev-dependency adds features to {changed:?}");
 }

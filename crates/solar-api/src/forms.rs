@@ -135,14 +135,9 @@ fn is_number(value: &str) -> String {
 /// Returns a sentence about the first text in `spec` that the CRD of `kind` refuses because of its form. It does not quote
 /// the text, which may contain a password.
 pub fn malformed_text(kind: &str, spec: &Value) -> Option<String> {
-    static SPECS: LazyLock<BTreeMap<String, JSONSchemaProps>> = LazyLock::new(|| {
-        let specs = crate::derived_crds().into_iter().filter_map(|crd| {
-            let schema = crd.spec.versions.into_iter().next()?.schema?.open_api_v3_schema?;
-            Some((crd.spec.names.kind, schema.properties?.remove("spec")?))
-        });
-        specs.collect()
-    });
-    first_malformed("spec", spec, SPECS.get(kind)?)
+    let crd = crate::DERIVED.iter().find(|crd| crd.spec.names.kind == kind)?;
+    let schema = crd.spec.versions.first()?.schema.as_ref()?.open_api_v3_schema.as_ref()?;
+    first_malformed("spec", spec, schema.properties.as_ref()?.get("spec")?)
 }
 
 fn first_malformed(path: &str, value: &Value, schema: &JSONSchemaProps) -> Option<String> {

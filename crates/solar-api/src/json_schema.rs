@@ -10,7 +10,7 @@ const DRAFT: &str = "http://json-schema.org/draft-07/schema#";
 /// Returns the file name and text of a schema for each kind, such as `release_v1alpha1.json`, and `all.json` for files
 /// with several kinds. They include the fields of `build`, refuse unknown fields, and lack the CEL rules of the CRDs.
 pub fn json_schema_files() -> Vec<(String, String)> {
-    files(crate::derived_crds(), "all.json")
+    files(crate::DERIVED.clone(), "all.json")
 }
 
 /// Like [`json_schema_files`] for the kinds of packages, with `all-packages.json`.

@@ -95,6 +95,8 @@ pub use workload::{
 };
 pub use yaml::{crd_files, package_crd_files};
 
+use std::sync::LazyLock;
+
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     CustomResourceDefinition, JSON, JSONSchemaProps,
 };
@@ -109,14 +111,14 @@ pub const VERSION: &str = "v1alpha1";
 ///
 /// The folder `crds/` of the repository contains the same documents as YAML.
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    let mut crds = derived_crds();
+    let mut crds = DERIVED.clone();
     crds.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
     crds.iter_mut().for_each(complete);
     crds
 }
 
-/// Returns the CRDs as the derive macro writes them.
-fn derived_crds() -> Vec<CustomResourceDefinition> {
+/// The CRDs as the derive macro writes them. Deriving them takes much longer than copying them.
+static DERIVED: LazyLock<Vec<CustomResourceDefinition>> = LazyLock::new(|| {
     vec![
         Component::crd(),
         ComponentVersion::crd(),
@@ -134,7 +136,7 @@ fn derived_crds() -> Vec<CustomResourceDefinition> {
         Target::crd(),
         TargetReport::crd(),
     ]
-}
+});
 
 /// Adds what all kinds need, and the derive macro does not write.
 fn complete(crd: &mut CustomResourceDefinition) {

@@ -1,4 +1,4 @@
-//! Shared inputs and parsers.
+//! Inputs for the renderer, and parsers for its charts.
 
 use std::collections::BTreeMap;
 

@@ -17,9 +17,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "nothing here is simulated: real processes, threads and time")]
 
+#[allow(missing_docs, reason = "only tests use these items")]
 pub mod charts;
 mod cluster;
 pub mod faulty_proxy;
+#[allow(missing_docs, reason = "only tests use these items")]
 pub mod function_server;
 pub mod git;
 mod guardian;

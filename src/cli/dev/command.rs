@@ -1,6 +1,7 @@
 //! `solar-controller dev`: the controller with an API server and a registry of its own, in one process.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Command, FromArgMatches as _};
@@ -12,6 +13,7 @@ use solar_core::object::ObjectName;
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
+use super::backdating::Backdating;
 use super::clusters;
 use super::examples::{self, APPLICATION_NAME, Example, REGISTRY_PASSWORD, REGISTRY_USER};
 use super::folder::Folder;
@@ -172,12 +174,16 @@ impl Stack {
         let spawner = Spawner::default();
         let access = Access::basic(REGISTRY_USER, REGISTRY_PASSWORD);
         let store = folder.registry(Behaviour::default(), access)?;
-        let server = folder.api(Server::builder().seed(rand_seed(&api_url)))?;
+        let clock = Arc::new(Backdating::default());
+        let server = folder.api(Server::builder().clock(clock.clone()).seed(rand_seed(&api_url)))?;
         marks.push(("API and registry", Instant::now()));
         // The server must not answer requests before it knows these kinds.
-        for crd in solar_api::crds().into_iter().chain(solar_api::package_crds()) {
-            server.apply_crd(crd).map_err(|error| format!("the API server refused the CRDs: {error}"))?;
-        }
+        let (defined, ports) = std::thread::scope(|scope| {
+            let defining = scope.spawn(|| define_kinds(&server));
+            let ports = ports(args, &server, spawner.clone());
+            (defining.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), ports)
+        });
+        defined?;
         marks.push(("definitions", Instant::now()));
         let servers = serve(&spawner, &server, api_listener, &store, registry_listener);
         let kubeconfig = folder.write("kubeconfig", &server.kubeconfig(&api_url))?;
@@ -198,22 +204,19 @@ impl Stack {
             }
             say(&format!("The fleet on http://{ui_address}/"));
         });
-        let running = start_controller(args, &server, spawner.clone(), arbiters)?;
+        let running = root::start(args.controller.options(), ports?, arbiters, "dev");
         let serving = endpoints.serve(&spawner, &running);
         let clusters =
             clusters::simulate(server.client_for("clusters", "default"), store.clone(), running.app.clock);
         let clusters = spawner.spawn("simulated clusters", clusters);
-        let ui = spawner.spawn(
-            "ui",
-            solar_page::serve(
-                ui_listener,
-                server.client_for("ui", "default"),
-                api_url,
-                None,
-                solar_page::Audience::Operator,
-                crate::manual::read,
-                || Clock::machine().wall(),
-            ),
+        let page = solar_page::serve(
+            ui_listener,
+            server.client_for("ui", "default"),
+            api_url,
+            None,
+            solar_page::Audience::Operator,
+            crate::manual::read,
+            || Clock::machine().wall(),
         );
         marks.push(("controller", Instant::now()));
         let (expected, versions) = if args.no_examples {
@@ -227,9 +230,16 @@ impl Stack {
                 let pushed = examples::push_chart(&store.client("examples"), &registry_address).await;
                 pushed.map_err(|error| format!("cannot push the example chart: {error}"))?;
             }
-            apply_examples(args, &folder, &server, &running.app, &registry_address).await?
+            apply_examples(args, &folder, &server, &clock, &running.app, &registry_address).await?
         };
         marks.push(("examples", Instant::now()));
+        let (app, targets) = (running.app.clone(), expected.clone());
+        let ui = spawner.spawn("ui", async move {
+            // The page reads every object and CRD again, which would delay the examples. Its first requests wait meanwhile.
+            let ready = progress::until(&app, &targets, |stages| stages.values().all(|stage| stage.ready));
+            let _ = tokio::time::timeout(Duration::from_secs(1), ready).await;
+            page.await;
+        });
         Ok(Self {
             versions: if running.app.options.runs(COMPONENT_VERSION) { versions } else { Vec::new() },
             running,
@@ -254,6 +264,7 @@ async fn apply_examples(
     args: &DevArgs,
     folder: &Folder,
     server: &Server,
+    clock: &Backdating,
     app: &App,
     registry: &str,
 ) -> Result<(Vec<ObjectName>, Vec<ObjectName>), Failure> {
@@ -262,10 +273,13 @@ async fn apply_examples(
         let client = server.client("default");
         let (catalog, rest) =
             objects.split_at(objects.iter().take_while(|it| it.resource.kind != "Target").count());
-        let mut applied = examples::apply(&client, catalog).await?;
-        let releases = catalog.iter().filter(|example| example.resource.kind == "Release");
-        progress::until_versions_exist(app, &releases.map(name).collect::<Vec<_>>()).await;
-        applied += examples::apply(&client, rest).await?;
+        let apply_catalog = async {
+            let applied = examples::apply(&client, catalog).await?;
+            let releases = catalog.iter().filter(|example| example.resource.kind == "Release");
+            progress::until_versions_exist(app, &releases.map(name).collect::<Vec<_>>()).await;
+            Ok::<_, String>(applied)
+        };
+        let applied = clock.during(apply_catalog).await? + examples::apply(&client, rest).await?;
         folder.has_examples()?;
         args.say(|| say(&format!("Applied {applied} example objects")));
     } else {
@@ -472,18 +486,20 @@ fn folder_steps(program: &str, registry: &str, login: &std::path::Path) -> Strin
     )
 }
 
-fn start_controller(
-    args: &DevArgs,
-    server: &Server,
-    spawner: Spawner,
-    arbiters: Vec<actix_rt::ArbiterHandle>,
-) -> Result<Running, Failure> {
+fn define_kinds(server: &Server) -> Result<(), String> {
+    for crd in solar_api::crds().into_iter().chain(solar_api::package_crds()) {
+        server.apply_crd(crd).map_err(|error| format!("the API server refused the CRDs: {error}"))?;
+    }
+    Ok(())
+}
+
+fn ports(args: &DevArgs, server: &Server, spawner: Spawner) -> Result<Ports, Failure> {
     let options = args.controller.options();
     let api = Api::new(bounded(server.service_for("controller"), "default"));
     let mut ports = Ports::of_process(api, &options, args.controller.registry_ca_file.clone(), spawner)?;
     ports.functions = args.controller.function_runner.port()?;
     ports.git = args.controller.git()?;
-    Ok(root::start(options, ports, arbiters, "dev"))
+    Ok(ports)
 }
 
 fn serve(

@@ -1,5 +1,6 @@
 //! `solar-controller dev`, and the example objects that tests use as well.
 
+mod backdating;
 pub mod cluster;
 pub mod clusters;
 mod command;

@@ -16,7 +16,7 @@ use crate::actors::app::App;
 use crate::cli::say;
 
 /// How often the cache is read.
-const INTERVAL: Duration = Duration::from_millis(5);
+const INTERVAL: Duration = Duration::from_millis(20);
 
 /// The progress of a Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
