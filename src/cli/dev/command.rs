@@ -178,10 +178,11 @@ impl Stack {
         let server = folder.api(Server::builder().clock(clock.clone()).seed(rand_seed(&api_url)))?;
         marks.push(("API and registry", Instant::now()));
         // The server must not answer requests before it knows these kinds.
-        let (defined, ports) = std::thread::scope(|scope| {
+        let (defined, ports, objects) = std::thread::scope(|scope| {
             let defining = scope.spawn(|| define_kinds(&server));
             let ports = ports(args, &server, spawner.clone());
-            (defining.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), ports)
+            let objects = examples::of_dev(&registry_address);
+            (defining.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), ports, objects)
         });
         defined?;
         marks.push(("definitions", Instant::now()));
@@ -230,7 +231,7 @@ impl Stack {
                 let pushed = examples::push_chart(&store.client("examples"), &registry_address).await;
                 pushed.map_err(|error| format!("cannot push the example chart: {error}"))?;
             }
-            apply_examples(args, &folder, &server, &clock, &running.app, &registry_address).await?
+            apply_examples(args, &folder, &server, &clock, &running.app, objects?, &registry_address).await?
         };
         marks.push(("examples", Instant::now()));
         let (app, targets) = (running.app.clone(), expected.clone());
@@ -266,9 +267,9 @@ async fn apply_examples(
     server: &Server,
     clock: &Backdating,
     app: &App,
+    objects: Vec<Example>,
     registry: &str,
 ) -> Result<(Vec<ObjectName>, Vec<ObjectName>), Failure> {
-    let objects = examples::of_dev(registry)?;
     if folder.wants_examples() {
         let client = server.client("default");
         let (catalog, rest) =

@@ -81,8 +81,14 @@ pub(super) fn of_dev(registry_address: &str) -> Result<Vec<Example>, String> {
     let mut objects = examples(registry_address)?;
     objects.retain(|example| example.object.name_any() != LOSING_BINDING);
     objects.extend(read(&[DESCRIPTORS, DISCOVERY, OWN_CHARTS, APPLICATION], registry_address)?);
-    // Targets come after their Releases, so that their first bootstrap chart is complete.
-    objects.sort_by_key(|example| example.resource.kind == "Target");
+    objects.sort_by_key(|example| match &*example.resource.kind {
+        "Namespace" | "Secret" | "Registry" => 0,
+        // It takes longest, because its version is looked up and stored as a revision.
+        "Release" if example.object.name_any() == APPLICATION_NAME => 1,
+        // Targets come after their Releases, so that their first bootstrap chart is complete.
+        "Target" => 3,
+        _ => 2,
+    });
     objects.extend(read(&[PACKAGES], registry_address)?);
     Ok(objects)
 }

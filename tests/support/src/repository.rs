@@ -35,7 +35,7 @@ impl Repository {
     /// Returns an empty repository, or `None` if a program is missing.
     pub fn new() -> Option<Self> {
         let programs = [test_bed::tool("helm")?, test_bed::tool("kustomize")?, test_bed::tool("kubectl")?];
-        let own = crate::program::path();
+        let own = &*crate::program::path();
         let folders =
             programs.iter().map(PathBuf::as_path).chain([own]).map(|it| it.parent().unwrap().to_owned());
         let others = std::env::var_os("PATH").unwrap_or_default();
