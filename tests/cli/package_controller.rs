@@ -4,6 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use test_bed::function_server::{Health, Server};
+use test_bed::wait_until;
+use tokio::runtime::Runtime;
 
 use super::{Dev, program, text};
 
@@ -16,40 +18,70 @@ fn package(folder: &Path, arguments: &[&str]) -> (bool, String) {
     (output.status.success(), text(said).lines().last().unwrap_or_default().to_owned())
 }
 
+/// Starts `dev` with this function runner and its timeout, and pulls the example.
+fn start(folder: &Path, server: &Server, timeout: &str) -> Dev {
+    let more = ["--function-runner-address", &server.address, "--function-runner-timeout", timeout];
+    let dev = Dev::start(&folder.join("data"), &more);
+    assert!(package(folder, &["pull", "web-v1", "web"]).0);
+    dev
+}
+
+/// Pushes the example with `image` as its only function, and waits up to `timeout` for the result.
+fn push(folder: &Path, image: &str, timeout: &str) -> (bool, String) {
+    let kptfile = format!(
+        "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: web\npipeline:\n  mutators:\n  - image: {image}\n"
+    );
+    fs::write(folder.join("web/Kptfile"), kptfile).unwrap();
+    package(folder, &["push", "web", "web-v1", "--wait", "--timeout", timeout])
+}
+
+fn runtime() -> Runtime {
+    tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap()
+}
+
 #[test]
 fn each_problem_of_a_function_runner_is_a_condition_that_names_it() {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
+    let runtime = runtime();
     let server = runtime.block_on(Server::start(Health::Serving));
     let folder = tempfile::tempdir().unwrap();
-    let more = ["--function-runner-address", &server.address, "--function-runner-timeout", "1s"];
-    let dev = Dev::start(&folder.path().join("data"), &more);
-    assert!(package(folder.path(), &["pull", "web-v1", "web"]).0);
-
-    let push = |image: &str, timeout: &str| {
-        let kptfile = format!(
-            "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: web\npipeline:\n  mutators:\n  - image: {image}\n"
-        );
-        fs::write(folder.path().join("web/Kptfile"), kptfile).unwrap();
-        package(folder.path(), &["push", "web", "web-v1", "--wait", "--timeout", timeout])
-    };
+    let dev = start(folder.path(), &server, "2m");
     for (image, expected) in [
         ("example.com/status-5:v1", "the function runner does not know this image"),
         ("example.com/status-13:v1", "the words of the runner"),
         ("example.com/garbage:v1", "failed to decode"),
         ("example.com/grow-7:v1", "the function returned more than 6 MiB"),
     ] {
-        let (succeeded, said) = push(image, "1m");
+        let (succeeded, said) = push(folder.path(), image, "2m");
         let start =
             format!("error: PackageRevision `web-v1` is not rendered: {image} failed in package `web`: ");
         assert!(!succeeded && said.starts_with(&start) && said.contains(expected), "{image}: {said}");
     }
+    assert!(push(folder.path(), "example.com/echo:v1", "2m").0);
+    assert!(dev.interrupt());
+}
 
-    // It is tried again, so the files have no result yet. The PackageRevision names the cause.
-    assert!(push("example.com/hang:v1", "5s").1.contains("is not rendered after 5 s"));
-    let ready = runtime.block_on(ready(&folder.path().join("data/kubeconfig")));
-    assert!(ready.starts_with("False TransientRetry example.com/hang:v1 is not available: "), "{ready}");
-    assert!(ready.ends_with("no answer within 1 s"), "{ready}");
-    assert!(push("example.com/echo:v1", "1m").0);
+#[test]
+fn a_function_that_hangs_is_retried_and_named_in_a_condition() {
+    let runtime = runtime();
+    let server = runtime.block_on(Server::start(Health::Serving));
+    let folder = tempfile::tempdir().unwrap();
+    let dev = start(folder.path(), &server, "1s");
+    let assert_no_result = || {
+        let (_, said) = push(folder.path(), "example.com/hang:v1", "1s");
+        assert!(said.contains("is not rendered after 1 s"), "{said}");
+    };
+    assert_no_result();
+    let mut said = String::new();
+    let named = wait_until("the PackageRevision names the cause", || {
+        said = runtime.block_on(ready(&folder.path().join("data/kubeconfig")));
+        said.starts_with("False TransientRetry example.com/hang:v1 is not available: ")
+            && said.ends_with("no answer within 1 s")
+    });
+    assert_eq!(named, Ok(()), "{said}");
+    // It is tried again, so the files still have no result.
+    assert_no_result();
+    // If this call times out on a busy machine, it is tried again, too.
+    assert!(push(folder.path(), "example.com/echo:v1", "2m").0);
     assert!(dev.interrupt());
 }
 

@@ -9,7 +9,7 @@ use test_support::components::Publisher;
 use test_support::program::{self, Program};
 use test_support::test_cluster::{ServerKind, TestCluster};
 
-use crate::servers::election::{SHORT, until_readyz};
+use crate::servers::election::until_readyz;
 use crate::servers::permissions::assert_discovery;
 
 fn address(program: &Program) -> String {
@@ -30,7 +30,7 @@ fn post(address: &str, path: &str, token: &str, body: &str) -> String {
 pub fn the_webhooks_of_distribution_reach_the_leader_through_a_standby(kind: ServerKind) {
     let Some(cluster) = TestCluster::new(kind, "discovery") else { return };
     cluster.install_namespaces();
-    let flags = [&SHORT[..], &["--discovery", "--webhook-bind-address=127.0.0.1:0"]].concat();
+    let flags = ["--discovery", "--webhook-bind-address=127.0.0.1:0"];
     let leader = cluster.run("leader", &flags);
     until_readyz(&cluster, &leader, "ok");
     let standby = cluster.run("standby", &flags);

@@ -6,6 +6,8 @@ mod cleanup;
 mod credentials;
 mod discovery;
 mod election;
+mod gate;
+mod idle;
 mod lifecycle;
 mod metrics;
 mod permissions;
@@ -47,7 +49,7 @@ on_both_servers! {
     election::a_leader_exits_when_a_user_changes_the_holder_of_its_lease,
     election::a_leader_that_cannot_renew_its_lease_exits_before_the_standby_starts,
     election::users_may_change_other_fields_of_the_lease,
-    stress::no_change_is_lost_when_connections_are_cut_every_second,
+    stress::no_change_is_lost_when_connections_are_cut_repeatedly,
     stress::compacted_changes_and_deletions_are_found_by_a_new_list,
     stress::the_controller_waits_for_missing_crds_and_names_them,
     stress::manual_changes_with_kubectl_are_reverted,

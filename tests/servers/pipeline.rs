@@ -4,8 +4,11 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use solar_controller::adapters::clock::Clock;
 use test_support::program::{Log, Program};
 use test_support::test_cluster::{NAMESPACES, ServerKind, TestCluster, is_ready, name};
+
+use crate::servers::idle::is_idle;
 
 /// The kinds that users delete, in an order in which no finalizer blocks the deletion.
 const USERS: [&str; 7] = [
@@ -105,19 +108,15 @@ pub fn delete_everything(cluster: &TestCluster, log: &Log) {
 
 pub fn targets_become_ready_and_then_no_requests_follow(kind: ServerKind) {
     let Some((cluster, program)) = ready(kind, "silent") else { return };
-    let asked = || cluster.requests("run").len();
     assert!(cluster.writes("run") > 0);
-    // The last events may still be on their way.
-    let mut before = 0;
-    cluster.until("there are no more requests", Some(&program.log), || {
-        let last = std::mem::replace(&mut before, asked());
-        cluster.pause(Duration::from_secs(1));
-        last == before
-    });
-    let pushes = cluster.store.log().len();
+    cluster.until("the process is idle", Some(&program.log), || is_idle(&cluster, &program, 0));
+    let (idle_since, pushes) = (Clock::machine().wall_exact(), cluster.store.log().len());
+    // The time in which the process is observed.
     cluster.pause(Duration::from_secs(3));
-    let after = cluster.requests("run");
-    assert_eq!(after.len(), before, "{:?}", &after[before..]);
+    // The audit log may show a request late, so the time of its arrival counts.
+    let mut later = cluster.requests("run");
+    later.retain(|request| request.received > idle_since);
+    assert!(later.is_empty(), "{later:?}");
     assert_eq!(cluster.store.log().len(), pushes);
 }
 

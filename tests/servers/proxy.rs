@@ -2,22 +2,43 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use test_support::test_cluster::TestCluster;
-use tokio::io::copy_bidirectional;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
+
+/// The first responses of a connection, which do not count towards a cut: the TLS handshake and one request.
+/// Otherwise the watches that reconnect after a cut would cause the next one.
+const FREE_RESPONSES: u32 = 3;
 
 /// What the proxy does with connections.
 #[derive(Clone, Copy, Debug, Default)]
 struct State {
     /// How often all connections were cut.
     cuts: u64,
-    /// The number of connections that were cut.
-    cut: u64,
+    /// The number of counted responses from one cut to the next.
+    cut_every: Option<u64>,
+    /// The number of counted responses.
+    responses: u64,
+    /// The number of responses that were replaced by a cut.
+    lost: u64,
     /// Nothing is forwarded any more, but connections stay open.
     silent: bool,
+}
+
+impl State {
+    /// Counts a response. Returns whether all connections are cut in its place.
+    fn count_response(&mut self) -> bool {
+        self.responses += 1;
+        let is_lost = self.cut_every.is_some_and(|every| self.responses.is_multiple_of(every));
+        if is_lost {
+            self.cuts += 1;
+            self.lost += 1;
+        }
+        is_lost
+    }
 }
 
 /// The proxy. Its tasks end with the runtime of the test.
@@ -50,29 +71,29 @@ impl Proxy {
         Self { state, kubeconfig }
     }
 
-    /// Cuts all connections every second from now on.
-    pub fn cut_every_second(&self, cluster: &TestCluster) {
-        let state = self.state.clone();
-        cluster.runtime.spawn(async move {
-            loop {
-                tokio::time::sleep(Duration::from_secs(1)).await;
-                state.send_modify(|state| state.cuts += 1);
-            }
-        });
+    /// Cuts all connections in place of every n-th response. The process gets equally far between two cuts, however
+    /// slow the machine is.
+    pub fn cut_every(&self, responses: u64) {
+        self.state.send_modify(|state| state.cut_every = Some(responses));
     }
 
     /// Cuts all connections, and waits until they are closed. The process must be suspended, or it would open new ones.
     pub fn cut_all(&self, cluster: &TestCluster) {
         cluster.until("all connections are closed", None, || {
             self.state.send_modify(|state| state.cuts += 1);
-            // Each open connection has one receiver.
-            self.state.receiver_count() == 0
+            self.connections() == 0
         });
     }
 
-    /// The number of connections that were cut.
-    pub fn cut(&self) -> u64 {
-        self.state.borrow().cut
+    /// Returns the number of open connections.
+    pub fn connections(&self) -> usize {
+        // Each has one receiver.
+        self.state.receiver_count()
+    }
+
+    /// Returns the number of cuts that [`Self::cut_every`] has caused.
+    pub fn lost_responses(&self) -> u64 {
+        self.state.borrow().lost
     }
 
     /// Stops forwarding data; connections stay open.
@@ -90,15 +111,53 @@ async fn pass(mut near: TcpStream, server: String, state: Arc<watch::Sender<Stat
         tokio::select! {
             biased;
             now = ends => now.is_ok_and(|now| !now.silent),
-            _ = copy_bidirectional(&mut near, &mut far) => return,
+            () = forward(&mut near, &mut far, &state) => return,
         }
     };
     if is_cut {
         // `cut_all` takes the end of `told` as the sign that both are closed.
         drop((near, far));
-        state.send_modify(|state| state.cut += 1);
     } else {
         // Keep both connections open.
         std::future::pending::<()>().await;
+    }
+}
+
+/// Forwards data until one side closes. It may be encrypted, so the server's first data after the client's counts as a
+/// response.
+async fn forward(near: &mut TcpStream, far: &mut TcpStream, state: &watch::Sender<State>) {
+    // Small writes must not wait for the acknowledgement of earlier ones.
+    near.set_nodelay(true).ok();
+    far.set_nodelay(true).ok();
+    let (mut from_client, mut to_client) = near.split();
+    let (mut from_server, mut to_server) = far.split();
+    let has_asked = AtomicBool::new(false);
+    let requests = async {
+        let mut buffer = vec![0_u8; 1 << 16];
+        while let Ok(length @ 1..) = from_client.read(&mut buffer).await {
+            has_asked.store(true, Ordering::Relaxed);
+            if to_server.write_all(&buffer[..length]).await.is_err() {
+                break;
+            }
+        }
+    };
+    let responses = async {
+        let (mut buffer, mut count) = (vec![0_u8; 1 << 16], 0);
+        while let Ok(length @ 1..) = from_server.read(&mut buffer).await {
+            if has_asked.swap(false, Ordering::Relaxed) {
+                count += 1;
+                if count > FREE_RESPONSES && state.send_if_modified(State::count_response) {
+                    break;
+                }
+            }
+            if to_client.write_all(&buffer[..length]).await.is_err() {
+                break;
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        () = requests => {}
+        () = responses => {}
     }
 }

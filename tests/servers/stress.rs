@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
-use std::time::Duration;
 
 use http::Request;
-use oci_embedded::{Fault, RegistryOperation};
 use serde_json::{Value, json};
 use test_bed::Cluster;
 use test_support::program::{self, Log, Program};
 use test_support::status_edits::{edits, without_volatile_fields};
 use test_support::test_cluster::{AuditedApiServer, ServerKind, TestCluster, name};
 
+use crate::servers::gate::Gate;
 use crate::servers::metrics::Scraped;
 use crate::servers::pipeline::{bind_profiles, delete_everything, touch, until_settled};
 use crate::servers::proxy::Proxy;
@@ -29,64 +28,72 @@ pub fn until_logged(cluster: &TestCluster, log: &Log, says: &str) {
     cluster.until(&format!("{says:?} is logged"), Some(log), || log.text().contains(says));
 }
 
-pub fn no_change_is_lost_when_connections_are_cut_every_second(kind: ServerKind) {
+pub fn no_change_is_lost_when_connections_are_cut_repeatedly(kind: ServerKind) {
     let Some(cluster) = TestCluster::new(kind, "cut") else { return };
     cluster.install_namespaces();
     let proxy = Proxy::start(&cluster, "run");
-    proxy.cut_every_second(&cluster);
+    proxy.cut_every(30);
     let program = cluster.run_with(&proxy.kubeconfig, &ALONE);
-    let seen = |more| {
-        let wanted = proxy.cut() + more;
-        cluster.until("connections are cut", Some(&program.log), || proxy.cut() >= wanted);
+    let until_watched = |times: f64| {
+        cluster.until(
+            &format!("the watch of Releases has been opened {times} times"),
+            Some(&program.log),
+            || {
+                proxy.connections() >= 12
+                    && sum(&program, "solar_api_requests_total", &[("verb", "watch"), ("kind", "Release")])
+                        >= times
+            },
+        );
     };
-    seen(12);
+    // There is one watch for each namespace.
+    until_watched(2.0);
+    program.signal(test_bed::Signal::STOP);
+    proxy.cut_all(&cluster);
+    program.signal(test_bed::Signal::CONT);
     cluster.install_examples();
     until_settled(&cluster, &program.log);
     touch(&cluster, "web-next", 5);
     cluster.until("the change has arrived", Some(&program.log), || {
         cluster.is_ready_with_version("staging", 2) && cluster.is_ready_with_version("lab", 2)
     });
-    seen(12);
+    until_watched(4.0);
     // A late binding of the Profile may already have given these Targets a second chart.
     let versions = ["edge-1", "edge-2"].map(|name| {
         let target = cluster.get(&cluster.fleet(&format!("targets/{name}"))).unwrap();
         (name, target["status"]["bootstrapVersion"].as_i64().unwrap())
     });
     // A change while no watch was connected is not lost.
+    program.signal(test_bed::Signal::STOP);
+    proxy.cut_all(&cluster);
     touch(&cluster, "web-stable", 6);
+    program.signal(test_bed::Signal::CONT);
     cluster.until("the change has arrived", Some(&program.log), || {
         versions.iter().all(|(name, version)| cluster.is_ready_with_version(name, version + 1))
     });
     until_settled(&cluster, &program.log);
     // Closed connections are normal: watches reconnect without a log line, and are counted.
-    cluster.until("the watch of Releases has been opened five times", Some(&program.log), || {
-        sum(&program, "solar_api_requests_total", &[("verb", "watch"), ("kind", "Release")]) >= 5.0
-    });
+    until_watched(5.0);
     delete_everything(&cluster, &program.log);
+    assert!(proxy.lost_responses() > 0, "no connection was cut during a request");
 }
 
 #[test]
 fn rendering_continues_after_an_outage_of_the_api_server() {
     let Some(bed) = AuditedApiServer::start(Cluster::builder()) else { return };
-    let cluster = TestCluster::over(bed, "restart");
+    let mut cluster = TestCluster::over(bed, "restart");
+    let gate = Gate::install(&mut cluster);
     cluster.install_crds();
     let program = cluster.run("run", &ALONE);
-    // Pushes take so long that they end during the outage of the API server.
-    cluster.store.set_faults(|info| {
-        if info.operation == RegistryOperation::PutManifest {
-            Fault::Latency(Duration::from_secs(2))
-        } else {
-            Fault::None
-        }
-    });
+    gate.hold_pushes();
     cluster.install_examples();
-    cluster.until("a chart is being pushed", Some(&program.log), || cluster.registry_writes() > 0);
+    gate.until_held(&cluster, &program.log, 1);
     let servers = &cluster.api_server().processes;
     servers.api.kill();
+    // The pushes end during the outage of the API server.
+    gate.open(&cluster);
     until_logged(&cluster, &program.log, "a reconcile failed");
     until_logged(&cluster, &program.log, "Connection refused");
-    assert_eq!(program.health("/healthz").0, 200);
-    cluster.store.clear_faults();
+    assert_eq!(cluster.health(&program, "/healthz").0, 200);
     servers.start_api();
     until_settled(&cluster, &program.log);
     // The API server also fails without etcd.
@@ -310,7 +317,7 @@ fn writes_rejected_by_an_admission_webhook_or_its_outage_are_reported_and_retrie
     webhook.go_away();
     until_logged(&cluster, &program.log, "failed calling webhook");
     assert!(cluster.tags().is_empty() && !cluster.all_ready());
-    assert_eq!(program.health("/healthz").0, 200);
+    assert_eq!(cluster.health(&program, "/healthz").0, 200);
     webhook.allow();
     until_settled(&cluster, &program.log);
     Webhook::uninstall(&cluster);
@@ -328,7 +335,7 @@ pub fn the_controller_waits_for_missing_crds_and_names_them(kind: ServerKind) {
             && text.contains("Registry is not listed yet\n")
     });
     until_logged(&cluster, &program.log, "install the definitions of crds/");
-    assert_eq!(program.health("/healthz").0, 200);
+    assert_eq!(cluster.health(&program, "/healthz").0, 200);
     cluster.install_crds();
     cluster.install_examples();
     until_settled(&cluster, &program.log);

@@ -191,16 +191,19 @@ async fn count(request: Request) -> Answer {
 
 #[tokio::test]
 async fn a_slow_upload_succeeds_and_a_stalled_one_fails() {
-    let limits = Limits { head_timeout: 5 * SHORT, stall_timeout: 5 * SHORT, ..PATIENT };
+    const LIMIT: Duration = Duration::from_secs(3);
+    let limits = Limits { head_timeout: LIMIT, stall_timeout: LIMIT, ..PATIENT };
     let (address, _server) = start(limits, count).await;
     let head = "POST / HTTP/1.1\r\nHost: h\r\nContent-Length: 80000\r\nConnection: close\r\n\r\n";
+    let stalled = connect(address, &format!("{head}x")).await;
     let mut slow = connect(address, head).await;
-    for _ in 0..8 {
-        slow.write_all(&[b'x'; 10_000]).await.unwrap();
-        tokio::time::sleep(SHORT).await;
+    // The whole upload takes longer than the limit, and each pause is far below it.
+    for _ in 0..80 {
+        tokio::time::sleep(LIMIT / 70).await;
+        slow.write_all(&[b'x'; 1_000]).await.unwrap();
     }
     assert!(rest(slow).await.contains("80000"));
-    assert!(rest(connect(address, &format!("{head}x")).await).await.contains("stalled"));
+    assert!(rest(stalled).await.contains("stalled"));
 }
 
 #[tokio::test]

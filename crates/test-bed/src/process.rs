@@ -2,10 +2,11 @@
 
 use std::ffi::OsString;
 use std::fs::{self, File};
+use std::net::TcpListener;
+use std::ops::Range;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStderr, ChildStdout, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -53,19 +54,41 @@ pub fn wait_until(what: &str, mut reached: impl FnMut() -> bool) -> Result<(), S
     Ok(())
 }
 
-/// Returns a free port on 127.0.0.1, and never returns it again in this process.
+/// Returns a free port on 127.0.0.1. While this process runs, no other call returns it, even in another test program.
 ///
 /// The port is below the range for outgoing connections, so a restarted server finds it free.
 pub fn free_port() -> u16 {
-    const FIRST: u16 = 20_000;
-    const COUNT: u16 = 12_000;
-    static NEXT: AtomicU16 = AtomicU16::new(0);
-    // Test binaries that run in parallel start at different ports.
-    let offset = u16::try_from(std::process::id() % u32::from(COUNT)).expect("small");
-    (0..COUNT)
-        .map(|_| FIRST + (offset.wrapping_mul(37) % COUNT + NEXT.fetch_add(1, Ordering::Relaxed)) % COUNT)
-        .find(|port| is_free(*port))
-        .expect("a free port")
+    static BLOCKS: Mutex<Vec<PortBlock>> = Mutex::new(Vec::new());
+    let mut blocks = BLOCKS.lock().unwrap_or_else(PoisonError::into_inner);
+    loop {
+        if let Some(port) = blocks.last_mut().and_then(|block| block.unused.find(|port| is_free(*port))) {
+            return port;
+        }
+        blocks.push(PortBlock::reserve());
+    }
+}
+
+/// Consecutive ports that belong to this process.
+struct PortBlock {
+    /// Listens on the first port. Unlike a lock file, this also excludes programs with another user or temporary folder.
+    _lock: TcpListener,
+    unused: Range<u16>,
+}
+
+impl PortBlock {
+    fn reserve() -> Self {
+        const FIRST: u16 = 20_000;
+        const SIZE: u16 = 100;
+        const COUNT: u16 = 120;
+        // Programs start at different blocks, because the clients of an earlier program may still be running.
+        let offset = u16::try_from(std::process::id() % u32::from(COUNT)).expect("small");
+        let reserved = (0..COUNT).find_map(|number| {
+            let first = FIRST + (offset + number) % COUNT * SIZE;
+            let lock = TcpListener::bind(("127.0.0.1", first)).ok()?;
+            Some(Self { _lock: lock, unused: (first + 1)..(first + SIZE) })
+        });
+        reserved.expect("a free block of ports")
+    }
 }
 
 /// It binds, and does not listen. A child that another thread is starting holds a copy of the socket for a moment, and a listener

@@ -24,6 +24,8 @@ use crate::program::{self, Log, Program};
 
 /// How long to wait for a condition. Only a broken program needs that long.
 pub const PATIENCE: Duration = Duration::from_secs(120);
+/// The duration of a process's Lease, unless the test sets another one. No test waits long enough for it to expire.
+pub const LEASE_SECONDS: i64 = 600;
 /// The group of the controller's users on the real API server. It has all permissions, but unlike the
 /// administrators it is subject to API Priority and Fairness.
 pub const GROUP: &str = "solar:controllers";
@@ -510,13 +512,13 @@ impl TestCluster {
     }
 
     /// The number of writes that a process sent after its last read of the Lease, or `None` if it never read
-    /// it. Writes within 300 ms of the answer do not count.
+    /// it. The process must have had no write in progress during that read.
     pub fn writes_after_losing_the_lease(&self, process: &str) -> Option<usize> {
         let request = self.requests_with_lease(process);
         let looked = request.iter().rfind(|request| request.resource == "leases" && request.verb == "get")?;
-        // The answer, and requests that were already sent, may still be on their way.
-        let told = looked.answered + jiff::SignedDuration::from_millis(300);
-        Some(request.iter().filter(|request| request.is_write() && request.received > told).count())
+        Some(
+            request.iter().filter(|request| request.is_write() && request.received > looked.answered).count(),
+        )
     }
 
     /// Waits until `level` holds.
@@ -619,6 +621,8 @@ impl TestCluster {
             command.args(["--watch-namespace", &namespaces]);
         }
         command.args(["--leader-election-namespace", &self.namespace("platform")]);
+        command.args(["--lease-duration", &format!("{LEASE_SECONDS}s")]);
+        command.args(["--lease-renew-deadline", &format!("{}s", LEASE_SECONDS / 2)]);
         command.args(more.iter().filter(|it| **it != ALL_NAMESPACES));
         let mut program = Program::start(command, self.folder.path());
         let log = program.log.clone();
@@ -627,6 +631,17 @@ impl TestCluster {
         let address = |field: &str| line[field].as_str().unwrap().to_owned();
         (program.health, program.metrics) = (address("health"), address("metrics"));
         program
+    }
+
+    /// Returns the status code and body of `/healthz` and similar paths. Asks again if the probe times out, because
+    /// it gives the actors less than a second.
+    pub fn health(&self, program: &Program, path: &str) -> (u16, String) {
+        let mut answer = (0, String::new());
+        self.until("the probe has a result", Some(&program.log), || {
+            answer = program.health(path);
+            answer.0 != 0 && !answer.1.ends_with(" not answer\n")
+        });
+        answer
     }
 
     /// Waits until the process has ended, and returns its exit code.
