@@ -10,7 +10,7 @@
 //! | --- | --- | --- | --- |
 //! | [`Root`](actors::root::Root) | 1 | `root`: Begin, Lead, KindSynced, CriticalPartDied, GetState, ShutDown | watches, render pool, registry actor |
 //! | [Watch](actors::watch) | 1 for each kind | `watch`: Start, Stop | the cache; actors of objects; KindSynced and CriticalPartDied to the root |
-//! | actor of a [Target](actors::target::TargetKind) | 1 for each object | `target`: BindAnswered, Unbound | RenderArtifacts, ReleaseBindings and Releases |
+//! | actor of a [Target](actors::targets::TargetKind) | 1 for each object | `target`: BindAnswered, Unbound | RenderArtifacts, ReleaseBindings and Releases |
 //! | … of a [RenderTask](actors::render_task::RenderTaskKind) | 1 for each object | `render_task`: Admission, JobEnded | Submit and Withdraw to the render pool |
 //! | … of a [RenderArtifact](actors::render_artifact::RenderArtifactKind) | 1 for each object, even before it exists | `render_artifact`: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed, Unfetched | answers to Targets and jobs |
 //! | … of the [status of a Registry](actors::registry::RegistryStatusKind) | 1 for each object | `registry`: CredentialsUsed | - |

@@ -36,7 +36,7 @@ pub mod render_task;
 pub mod restore;
 pub mod root;
 mod signing;
-pub mod target;
 pub mod target_report;
+pub mod targets;
 mod unreadable;
 pub mod watch;

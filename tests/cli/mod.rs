@@ -1,11 +1,11 @@
 //! The program as users start it.
 
 mod browser;
-mod build;
 mod connections;
 mod data_dir;
 mod debug;
 mod fleet;
+mod folders;
 mod issuer;
 mod links;
 mod manual;

@@ -29,7 +29,8 @@ const TARGET_LAYERS: [&str; 7] = ["base", "past", "wanted", "charts", "next", "b
 #[test]
 fn no_folder_of_the_target_uses_a_higher_one() {
     for (layer, folder) in TARGET_LAYERS.iter().enumerate() {
-        for (file, text) in sources(&format!("crates/solar-core/src/target/{folder}")) {
+        for (file, text) in sources(&format!("crates/solar-core/src/targets/{folder}")) {
+            let text = text.replace("crate::targets::", "crate::target::");
             let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
             for line in code.take_while(|line| *line != "#[cfg(test)]" && !file.contains("/tests/")) {
                 let sees_cache = ["crate::cache", "view::View"].iter().any(|it| line.contains(it));
@@ -41,6 +42,14 @@ fn no_folder_of_the_target_uses_a_higher_one() {
                 assert!(used.all(is_lower) && !line.contains("super::super"), "{file}: {line}");
             }
         }
+    }
+}
+
+/// Editors, search tools and global git ignore files hide such folders.
+#[test]
+fn no_source_folder_has_the_name_of_build_output() {
+    for (file, _) in ["src", "crates", "tests/cli"].into_iter().flat_map(sources) {
+        assert!(!file.contains("/target/") && !file.contains("/build/"), "{file}");
     }
 }
 

@@ -109,7 +109,7 @@ fn sources(folder: &Path, to: &mut Vec<String>) {
 /// The reasons of all events that the controller records.
 fn events() -> BTreeSet<String> {
     let files = ["base/events", "report/condition_events"]
-        .map(|file| format!("crates/solar-core/src/target/{file}.rs"));
+        .map(|file| format!("crates/solar-core/src/targets/{file}.rs"));
     let events = files.iter().flat_map(|file| constants(file));
     let mut found: BTreeSet<String> = events.map(|constant| constant.value).collect();
     found.extend(solar_api::conditions::package_revision::PROBLEMS.map(ToOwned::to_owned));

@@ -51,8 +51,8 @@ pub mod render_binding;
 pub mod render_task;
 pub mod rollout;
 pub mod rollout_check;
-pub mod target;
 pub mod target_report;
+pub mod targets;
 
 pub use access::{credential, host, hostname, last_secrets, pull_access, pull_secret};
 pub use charts::{content, coordinates, layout, oci_name, payload, settings, values};
@@ -60,4 +60,6 @@ pub use naming::{fit, hash, identity, labels, names, object, selector};
 pub use relations::{grant, protection, resolver, share};
 pub use reporting::{binding, condition, escape, event, quota, summary};
 pub use store::{actor, cache, footprint, interner, journal, packed, pending, table, triggers, unreadable};
+// Modules have the name of their kind, but editors and search tools hide a folder called `target`.
+pub use targets as target;
 pub use time::{backoff, duration, interruption, lease, moment, retry, schedule};

@@ -9,7 +9,7 @@ use serde_json::json;
 use test_support::repository::{Repository, config_map, object};
 
 use super::{Ran, chart, fleet, name, plan};
-use crate::cli::build::Team;
+use crate::cli::folders::Team;
 
 /// Packages the chart `app` with `version`, whose ConfigMap has that version, into `../served`.
 fn package(repository: &Repository, version: &str) -> String {

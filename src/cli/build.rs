@@ -1,8 +1,5 @@
 //! `solar-controller build`: pushes a chart for each folder that a Release names, and prints ordinary Releases.
 
-mod interruption;
-mod push;
-
 use std::ffi::OsStr;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -21,9 +18,9 @@ use solar_explain::escape;
 use solar_transfer::{Progress, Threads};
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::interruption::interruptible;
+pub(super) use super::interruption::interruptible;
 use super::registries::RegistryArgs;
-use super::warn;
+use super::{build_push, warn};
 
 /// Flags of `build`.
 #[derive(Debug, Args)]
@@ -167,7 +164,7 @@ fn deliver(args: &BuildArgs, mut objects: Vec<Object>, cancel: &CancellationToke
     let folder = args.output.as_deref().map(|path| Folder::compare(path, &objects)).transpose()?;
     if let Some(prefix) = prefix {
         let registries = args.registries.open(Threads::PerTransfer)?;
-        let (all, new) = push::all(&registries, (prefix, args.plain_http), &objects, cancel)?;
+        let (all, new) = build_push::all(&registries, (prefix, args.plain_http), &objects, cancel)?;
         warn(&format!("Built {}, and pushed {new} to oci://{prefix}.", counted(all, "chart")));
     }
     if cancel.is_cancelled() {

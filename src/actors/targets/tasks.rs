@@ -96,7 +96,11 @@ fn note_created(
     let Some(cause) = error.refusal() else { return Err(error) };
     hurry_under_quota(&ctx.app, &cause);
     if state.refused(task, &cause, now) {
-        tracing::warn!(owner = %ctx.key.object, %task, cause, "a RenderTask was refused");
+        // Users filter logs by this name, so it does not follow the folder's.
+        tracing::warn!(
+            target: "solar_controller::actors::target::tasks",
+            owner = %ctx.key.object, %task, cause, "a RenderTask was refused"
+        );
     }
     Ok(Done::Refused)
 }
