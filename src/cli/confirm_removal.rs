@@ -252,7 +252,7 @@ fn check_delay(targets: &[CachedTarget], release: Option<&ObjectName>) -> Result
 /// still be meant for one, so that only counts if the user has named the Target.
 fn waiting(target: &CachedTarget, release: Option<&ObjectName>, is_named: bool) -> Vec<String> {
     // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
-    let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Blocked;
+    let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Stopped;
     let held = held(target, release).filter(|it| waits(HoldReason::of(it)));
     held.filter(|it| is_named || HoldReason::of(it) != HoldReason::MaybeBound)
         .filter_map(|it| it.identity)

@@ -222,7 +222,7 @@ pub fn only_holds(status: &TargetStatus) -> bool {
     // that of a conflict between Releases lies in a binding.
     let may_be_push = reason(releases_rendered::TYPE) == releases_rendered::RELEASE_FAILED
         && status.cause.as_ref().is_some_and(|it| it.kind.as_deref() != Some("ReleaseBinding"))
-        && status.held.iter().any(|it| HoldReason::of(it) == HoldReason::Blocked);
+        && status.held.iter().any(|it| HoldReason::of(it) == HoldReason::Stopped);
     let keeps_change = |it| it == HoldReason::Waiting || Severity::of_hold(it) == Some(Severity::Stuck);
     let of_releases = [
         releases_rendered::HELD_BACK,

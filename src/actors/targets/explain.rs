@@ -13,7 +13,9 @@ impl Explain for TargetKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
         let target = cache.targets.get(name)?;
         let memory = TargetMemory::default();
-        let plan = target::decide(cache, target, &memory, &app.options.target, app.clock.wall());
+        // Only the actor can answer a question, so no step is known until then.
+        let plan =
+            target::decide(cache, target, &memory, &app.options.target, app.clock.wall()).unwrap_or_default();
         let stored = target.status.get().conditions;
         Some(plan.steps.iter().map(|step| target_step(step, &stored)).collect())
     }

@@ -23,8 +23,8 @@ use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::table::IndexKey;
 use solar_core::target::{
-    self, Acceptance, BindAnswer, CachedTarget, HistoryLookUp, RecentAction, Room, TARGET, TargetPlan,
-    TargetState, TargetStep,
+    self, Acceptance, BindAnswer, CachedTarget, HistoryLookUp, Question, RecentAction, Room, TARGET,
+    TargetPlan, TargetState, TargetStep,
 };
 use solar_core::{quota, retry};
 
@@ -155,20 +155,21 @@ fn store_lookup_result(ctx: &mut Context<TargetKind>, target: &CachedTarget) {
     ctx.memory().core.looked_up(finding, fingerprint, now, jitter);
 }
 
-/// Returns a plan without a question. There are two kinds of questions, so a third one means that the input has changed.
+/// Answers questions until there is a plan. There are two kinds of questions, so a third one means that the input has changed.
 async fn answered_plan(
     ctx: &Context<TargetKind>,
     target: &CachedTarget,
 ) -> Result<TargetPlan, ReconcileError> {
     for _ in 0..3 {
-        let plan = plan(ctx, target);
-        let Some(question) = &plan.question else { return Ok(plan) };
-        questions::answer(ctx, target, question).await?;
+        match plan(ctx, target) {
+            Ok(plan) => return Ok(plan),
+            Err(question) => questions::answer(ctx, target, &question).await?,
+        }
     }
     Err(ReconcileError::Outdated(target.meta.name.clone()))
 }
 
-fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
+fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> Result<TargetPlan, Question> {
     let (now, wall) = (ctx.app.now(), ctx.app.clock.wall());
     let cache = ctx.app.cache.read();
     let state = &mut ctx.memory().core;

@@ -15,7 +15,7 @@ use crate::target::{HoldReason, message_of};
 /// Returns the reason of the condition for a Release that a Target holds, if that keeps it from being ready.
 fn reason_for(hold: HoldReason) -> Option<&'static str> {
     match hold {
-        HoldReason::Faulty | HoldReason::Blocked | HoldReason::Restored => Some(HELD),
+        HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored => Some(HELD),
         HoldReason::TooManyUninstalls
         | HoldReason::UnbindingNotSeen
         | HoldReason::KeepNotApplied
@@ -99,7 +99,7 @@ mod tests {
     fn every_hold_has_a_reason_unless_the_workload_is_leaving() {
         for (hold, expected) in [
             (HoldReason::Faulty, Some(HELD)),
-            (HoldReason::Blocked, Some(HELD)),
+            (HoldReason::Stopped, Some(HELD)),
             (HoldReason::TooManyUninstalls, Some(REMOVAL_UNCONFIRMED)),
             (HoldReason::UnbindingNotSeen, Some(REMOVAL_UNCONFIRMED)),
             (HoldReason::RemovalDelay, Some(WAITING)),

@@ -7,7 +7,7 @@ use solar_api::TargetStatus;
 
 use super::base::cached::CachedTarget;
 use super::base::owned::Owned;
-use super::base::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
+use super::base::plan::{Question, TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::base::view::View;
 use super::bootstrap::chart::{BootstrapState, Parts};
 use super::bootstrap::{self, Decided};
@@ -31,17 +31,20 @@ use crate::table::IndexKey;
 ///
 /// `target` is the object in `cache`, which may be outdated. `memory` contains what the actor has learned since. `now`
 /// is wall time. Equal arguments give equal plans, and the plan is empty if nothing is left to do.
+///
+/// # Errors
+/// Returns the question that the actor must answer in `memory` first.
 pub fn decide(
     cache: &Cache,
     target: &CachedTarget,
     memory: &TargetMemory,
     options: &TargetOptions,
     now: Timestamp,
-) -> TargetPlan {
+) -> Result<TargetPlan, Question> {
     let view = View { cache, target, memory, options, now };
     let owned = Owned::of(&view);
     if target.meta.terminating {
-        return deletion::plan(&view, &owned);
+        return Ok(deletion::plan(&view, &owned));
     }
     plan_live(&view, &owned)
 }
@@ -152,12 +155,14 @@ fn steps_forward(
     steps
 }
 
-fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
+fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
     let examined = Examined::of(view, owned);
     let Examined { registry, past, releases, release_charts, decided } = &examined;
     let Decided { next, timers, question, checked, .. } = decided;
-    if question.is_some() && !view.target.suspended {
-        return TargetPlan { question: question.clone(), ..TargetPlan::default() };
+    if let Some(question) = question
+        && !view.target.suspended
+    {
+        return Err(question.clone());
     }
     let (usable, parts) = (registry.usable.as_deref(), examined.parts());
     let bootstrap_chart = bootstrap::chart::plan(view, owned, usable, past, parts);
@@ -169,7 +174,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         installed.as_ref().map(|it| it.deliveries(&status, bootstrap_chart.is_pushed())).unwrap_or_default();
     if view.target.suspended {
         let steps = status::write(view, &status).into_iter().collect();
-        return TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() };
+        return Ok(TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() });
     }
 
     let mut steps = steps_forward(view, owned, &examined, &bootstrap_chart, &status);
@@ -203,7 +208,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let is_without_chart =
         !is_preparing && bootstrap_chart.wanted().is_none() && past.planned_entries().is_none();
     let signing = usable.and_then(|registry| registry.signing.as_ref()).filter(|_| is_without_chart);
-    TargetPlan {
+    Ok(TargetPlan {
         cleanup,
         checked: checked.clone(),
         steps,
@@ -215,7 +220,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         is_preparing,
         wake_after: earliest(waits),
         ..TargetPlan::default()
-    }
+    })
 }
 
 fn earliest(waits: impl IntoIterator<Item = Option<Duration>>) -> Option<Duration> {

@@ -14,7 +14,8 @@ use super::base::cached::CachedTarget;
 use super::base::grace::GracePeriods;
 use super::base::installation::{Installation, Known};
 use super::base::plan::{
-    AssignedVersion, BindAnswer, Missing, RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
+    AssignedVersion, BindAnswer, Missing, Question, RefusedTask, TargetMemory, TargetOptions, TargetPlan,
+    TargetStep,
 };
 use super::bookkeeping::{self, Room};
 use super::decide::decide;
@@ -142,6 +143,9 @@ pub struct TargetState {
 
 impl TargetState {
     /// Plans the next steps for `target`, after dropping what the cache shows by now.
+    ///
+    /// # Errors
+    /// Returns the question that the actor must answer first.
     pub fn plan(
         &mut self,
         cache: &Cache,
@@ -150,16 +154,13 @@ impl TargetState {
         room: Room,
         now: Moment,
         wall: Timestamp,
-    ) -> TargetPlan {
+    ) -> Result<TargetPlan, Question> {
         self.drop_outdated(cache, target, now);
         self.wait_for_further_bindings(cache, target);
         let bindings = cache.render_bindings.by(&IndexKey::Owner(target.meta.name.clone()));
         let replaced: Vec<_> = bindings.filter_map(|binding| Some(binding.replaced.as_ref()?.at)).collect();
         self.graces.observe(&replaced, options.stale_grace, now, wall);
-        let mut plan = decide(cache, target, &self.input(cache, target, now, wall), options, wall);
-        if plan.question.is_some() {
-            return plan;
-        }
+        let mut plan = decide(cache, target, &self.input(cache, target, now, wall), options, wall)?;
         self.values.retain(|key, _| plan.checked.contains(key));
         bookkeeping::arrange(&mut plan, cache, target, &self.acceptances, room);
         if plan
@@ -176,7 +177,7 @@ impl TargetState {
         for missing in &plan.missing {
             self.missing.entry(missing.clone()).or_insert(now);
         }
-        plan
+        Ok(plan)
     }
 
     /// Restarts the removal delay when a Target without a bootstrap chart gets another ReleaseBinding. A restore may create

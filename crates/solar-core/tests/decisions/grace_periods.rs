@@ -45,7 +45,7 @@ fn no_jump_of_the_clock_changes_when_a_replaced_chart_is_unbound() {
                 moment(seconds),
                 wall,
             );
-            plan.steps.iter().any(|step| matches!(step, TargetStep::Unbind { .. }))
+            plan.expect("no question").steps.iter().any(|step| matches!(step, TargetStep::Unbind { .. }))
         };
         let seen = [unbinds(0, 0), unbinds(1, jump), unbinds(stays - 1, jump), unbinds(stays, jump)];
         assert_eq!(seen, [false, false, false, true], "age {age}, jump {jump}");
@@ -92,7 +92,7 @@ fn no_jump_of_the_clock_lets_a_waiting_release_skip_the_removal_delay() {
                 moment(seconds),
                 at(wall),
             );
-            assert!(!plan.missing.is_empty(), "jump {jump}, after {seconds} s");
+            assert!(!plan.expect("no question").missing.is_empty(), "jump {jump}, after {seconds} s");
         }
     }
 }

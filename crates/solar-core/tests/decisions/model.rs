@@ -177,7 +177,7 @@ impl Model {
         let cache = self.cache();
         let record = cache.targets.get(&name).expect("the Target exists").clone();
         let memory = self.memory.get(&name).cloned().unwrap_or_default();
-        let plan = decide(&cache, &record, &memory, &self.options, at(self.seconds));
+        let plan = decide(&cache, &record, &memory, &self.options, at(self.seconds)).expect("no question");
         let writes = plan.steps.iter().filter(|step| matches!(step, TargetStep::WriteStatus(_))).count();
         assert!(writes <= 1, "at most one status write: {plan:?}");
         plan

@@ -2371,7 +2371,8 @@ fn a_workload_that_cannot_leave_stops_no_other_even_if_the_status_has_no_room_fo
     report.metadata = support::meta("edge", "berlin");
     cache.insert(solar_core::target_report::CachedReport::from(&report));
     let (target, memory) = (cache.targets.get(&name(BERLIN)).unwrap(), &model.memory[&name(BERLIN)]);
-    let plan = solar_core::target::decide(&cache, target, memory, &model.options, at(model.seconds));
+    let plan = solar_core::target::decide(&cache, target, memory, &model.options, at(model.seconds))
+        .expect("no question");
     let web = plan.deliveries.iter().find(|it| it.release == name("edge/web")).unwrap();
     assert!(!matches!(web.state, solar_core::delivery::State::Stopped(_)), "{:?}", web.state);
 }

@@ -44,7 +44,9 @@ fn ready() -> (Model, Cache) {
 fn plan(state: &mut TargetState, model: &Model, cache: &Cache, now: Moment) -> TargetPlan {
     let target = cache.targets.get(&name(BERLIN)).unwrap().clone();
     let wall = at(1_000).checked_add(now.since_start()).unwrap();
-    state.plan(cache, &target, &model.options, solar_core::target::Room::Free, now, wall)
+    state
+        .plan(cache, &target, &model.options, solar_core::target::Room::Free, now, wall)
+        .expect("no question")
 }
 
 fn binds(plan: &TargetPlan) -> BTreeSet<Arc<str>> {

@@ -24,7 +24,7 @@ enum Standing {
 fn severity(reason: HoldReason, standing: Standing) -> Option<Severity> {
     match (reason, standing) {
         // A registry that is down blocks all Releases, and is one finding.
-        (HoldReason::Blocked | HoldReason::Waiting, Standing::Fails) => None,
+        (HoldReason::Stopped | HoldReason::Waiting, Standing::Fails) => None,
         // What it waits for is missing, or is held itself.
         (HoldReason::Waiting, Standing::OnlyHolds) => Some(Severity::Stuck),
         _ => Severity::of_hold(reason),
@@ -136,7 +136,7 @@ mod tests {
     fn a_failing_target_only_hides_the_holds_that_it_causes() {
         for (reason, expected) in [
             (HoldReason::Faulty, [Some(Stuck); 3]),
-            (HoldReason::Blocked, [Some(Stuck), Some(Stuck), None]),
+            (HoldReason::Stopped, [Some(Stuck), Some(Stuck), None]),
             (HoldReason::Waiting, [Some(Waiting), Some(Stuck), None]),
             (HoldReason::RemovalDelay, [Some(Loss); 3]),
             (HoldReason::TooManyUninstalls, [Some(Waiting); 3]),

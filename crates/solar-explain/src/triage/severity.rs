@@ -81,7 +81,7 @@ impl Severity {
     pub(crate) fn of_hold(reason: HoldReason) -> Option<Self> {
         match reason {
             HoldReason::RemovalDelay => Some(Self::Loss),
-            HoldReason::Faulty | HoldReason::Blocked | HoldReason::Restored | HoldReason::CheckFailed => {
+            HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored | HoldReason::CheckFailed => {
                 Some(Self::Stuck)
             }
             HoldReason::TooManyUninstalls

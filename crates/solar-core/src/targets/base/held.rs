@@ -1,5 +1,6 @@
 //! Why a Target leaves a workload as it is, and how its status says so.
 
+use std::fmt;
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
@@ -79,12 +80,12 @@ pub(crate) enum Cause {
 }
 
 /// `status.held[].reason`: what other actors and commands need to know of a cause.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HoldReason {
-    /// The content of the Release is at fault.
+    /// The content of the Release is at fault. Only this reason makes a delivery [`State::Blocked`].
     Faulty,
-    /// Something else is wrong.
-    Blocked,
+    /// Something else is wrong, so the delivery is [`State::Stopped`]. The word in the status is `Blocked`.
+    Stopped,
     /// A restore has made it older than its workload.
     Restored,
     /// A check of its ReferenceGrant has failed.
@@ -109,11 +110,23 @@ pub enum HoldReason {
     Leaving,
 }
 
+/// Prints the word in the status, so that debug dumps agree with the objects.
+impl fmt::Debug for HoldReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
 impl HoldReason {
+    /// An alias for users of the library crates, which expose this type through the cache.
+    #[deprecated(note = "use `HoldReason::Stopped`")]
+    #[expect(non_upper_case_globals, reason = "it stands for a variant")]
+    pub const Blocked: Self = Self::Stopped;
+
     /// All reasons, the most urgent first.
     pub const ALL: [Self; 13] = [
         Self::Faulty,
-        Self::Blocked,
+        Self::Stopped,
         Self::Restored,
         Self::CheckFailed,
         Self::TooManyUninstalls,
@@ -135,7 +148,7 @@ impl HoldReason {
         use api::conditions::{deliverable, removing};
         match self {
             Self::Faulty => "Faulty",
-            Self::Blocked => "Blocked",
+            Self::Stopped => "Blocked",
             Self::Restored => "Restored",
             Self::TooManyUninstalls => removing::TOO_MANY_UNINSTALLS,
             Self::UnbindingNotSeen => removing::UNBINDING_NOT_SEEN,
@@ -150,9 +163,9 @@ impl HoldReason {
         }
     }
 
-    /// Returns the reason of an item in the status. An unknown reason counts as `Blocked`.
+    /// Returns the reason of an item in the status. An unknown reason counts as `Stopped`.
     pub fn of(held: &api::HeldRelease) -> Self {
-        Self::ALL.into_iter().find(|reason| reason.as_str() == held.reason).unwrap_or(Self::Blocked)
+        Self::ALL.into_iter().find(|reason| reason.as_str() == held.reason).unwrap_or(Self::Stopped)
     }
 
     /// Like [`Self::of`], but a workload that gives way counts as `RemovalDelay` during that delay. People can still stop both.
@@ -235,20 +248,20 @@ impl Cause {
         use HoldReason as Reason;
         let (reason, effect, shown, blame) = match self {
             Self::NotAccepted       => (Reason::NotAccepted,       Effect::None,   Shown::Nowhere,     Blame::Nobody),
-            Self::NoLongerAccepted  => (Reason::Blocked,           Effect::Fails,  Shown::Filtered,    Blame::Binding),
-            Self::Missing           => (Reason::Blocked,           Effect::Lacks,  Shown::Missing,     Blame::Nobody),
+            Self::NoLongerAccepted  => (Reason::Stopped,           Effect::Fails,  Shown::Filtered,    Blame::Binding),
+            Self::Missing           => (Reason::Stopped,           Effect::Lacks,  Shown::Missing,     Blame::Nobody),
             Self::UnknownDependency => (Reason::Faulty,            Effect::Holds,  Shown::Missing,     Blame::Nobody),
             Self::NoDependency      => (Reason::Waiting,           Effect::Holds,  Shown::Missing,     Blame::Nobody),
-            Self::NoValue           => (Reason::Blocked,           Effect::Fails,  Shown::Failed,      Blame::Nobody),
+            Self::NoValue           => (Reason::Stopped,           Effect::Fails,  Shown::Failed,      Blame::Nobody),
             Self::HeldBack          => (Reason::Faulty,            Effect::Holds,  Shown::HeldBack,    Blame::Release),
-            Self::Contradicts       => (Reason::Blocked,           Effect::Holds,  Shown::HeldBack,    Blame::Release),
+            Self::Contradicts       => (Reason::Stopped,           Effect::Holds,  Shown::HeldBack,    Blame::Release),
             Self::Restored          => (Reason::Restored,          Effect::Holds,  Shown::HeldBack,    Blame::Release),
-            Self::OutsideLimits     => (Reason::Blocked,           Effect::Lacks,  Shown::HeldBack,    Blame::Release),
+            Self::OutsideLimits     => (Reason::Stopped,           Effect::Lacks,  Shown::HeldBack,    Blame::Release),
             Self::Unchecked         => (Reason::AwaitingCheck,     Effect::Holds,  Shown::Pending,     Blame::Nobody),
             Self::CheckFailed       => (Reason::CheckFailed,       Effect::Holds,  Shown::HeldBack,    Blame::Nobody),
-            Self::NoPullSettings    => (Reason::Blocked,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::NoPullSettings    => (Reason::Stopped,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
             Self::Faulty            => (Reason::Faulty,            Effect::Fails,  Shown::Failed,      Blame::Chart),
-            Self::NotPushed         => (Reason::Blocked,           Effect::Holds,  Shown::Failed,      Blame::Chart),
+            Self::NotPushed         => (Reason::Stopped,           Effect::Holds,  Shown::Failed,      Blame::Chart),
             Self::Waits             => (Reason::Waiting,           Effect::Holds,  Shown::Pending,     Blame::Nobody),
             Self::Succeeds          => (Reason::Waiting,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
             Self::Needed            => (Reason::Waiting,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
@@ -260,7 +273,7 @@ impl Cause {
             Self::Delay             => (Reason::RemovalDelay,      Effect::Delays, Shown::Nowhere,     Blame::Nobody),
             Self::GivesWay          => (Reason::Leaving,           Effect::Delays, Shown::Nowhere,     Blame::Nobody),
             Self::TooManyUninstalls => (Reason::TooManyUninstalls, Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
-            Self::WrongLimit        => (Reason::Blocked,           Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
+            Self::WrongLimit        => (Reason::Stopped,           Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
             Self::Leaving           => (Reason::Leaving,           Effect::LetsGo, Shown::Nowhere,     Blame::Nobody),
         };
         Meaning { reason, effect, shown, blame }
@@ -328,7 +341,7 @@ pub(crate) fn state_of(held: &api::HeldRelease) -> State {
     let message = message_of(held).into();
     match HoldReason::of(held) {
         HoldReason::Faulty => State::Blocked(message),
-        HoldReason::Blocked | HoldReason::Restored | HoldReason::CheckFailed => State::Stopped(message),
+        HoldReason::Stopped | HoldReason::Restored | HoldReason::CheckFailed => State::Stopped(message),
         _ => State::Waiting(message),
     }
 }

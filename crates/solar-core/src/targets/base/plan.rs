@@ -162,8 +162,6 @@ pub struct AssignedVersion {
 /// it](TargetStep::is_independent_of).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TargetPlan {
-    /// What the actor must read first. With a question, the rest of the plan does not count.
-    pub question: Option<Question>,
     /// The keys in [`TargetMemory::values`] that are still needed.
     pub checked: Vec<PayloadHash>,
     /// The steps.

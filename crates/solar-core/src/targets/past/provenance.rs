@@ -38,28 +38,46 @@ enum Remembered {
     Found(Option<i64>),
 }
 
-/// Where the knowledge about the charts of a Target comes from. All numbers but `target_created` are bootstrap versions.
+/// What the bootstrap tasks in the cache show, for signs 1, 3 and 9.
+#[derive(Debug, Default)]
+struct TaskFacts {
+    /// The version of the newest chart.
+    newest: Option<i64>,
+    /// The same among the tasks that this Target object has created.
+    newest_original: Option<i64>,
+}
+
+/// What the Target object shows, for signs 2, 4, 7 and 9.
+#[derive(Debug, Default)]
+struct TargetFacts {
+    /// The version in `status.chartURL`, unless the status comes from a backup.
+    published: Option<i64>,
+    /// The version in `status.bootstrapVersion`.
+    stored: i64,
+    /// Whether it has the label of a restore.
+    is_labelled: bool,
+    /// When it was created, in seconds since 1970.
+    created: i64,
+}
+
+/// What the actor has done and read since it started, for signs 3, 4, 5 and 9. No backup contains it.
+#[derive(Debug, Default)]
+struct ActorFacts {
+    remembered: Remembered,
+    /// Whether it has assigned a version.
+    has_assigned: bool,
+    /// The highest version in the registry, which is 0 without charts. `None` until it has looked.
+    in_registry: Option<i64>,
+}
+
+/// The knowledge about the charts of a Target, by its source. Most signs of a restore are two sources that disagree.
 #[derive(Debug, Default)]
 pub(crate) struct Provenance {
-    /// The newest chart whose content is known.
+    /// The version of the newest chart whose content is known, from any source.
     newest: Option<i64>,
-    /// The newest chart among the tasks.
-    of_tasks: Option<i64>,
-    /// The same among the tasks that this Target object has created.
-    of_original_tasks: Option<i64>,
-    remembered: Remembered,
-    /// The chart in `status.chartURL`, unless the status comes from a backup.
-    published: Option<i64>,
-    /// The version in the status.
-    stored: i64,
-    /// Whether the actor has assigned a version since it started.
-    has_assigned: bool,
-    /// Whether the Target has the label of a restore.
-    is_labelled: bool,
-    /// The highest version in the registry, which is 0 without charts. `None` until the actor has looked.
-    in_registry: Option<i64>,
-    /// When this Target object was created, in seconds since 1970.
-    target_created: i64,
+    tasks: TaskFacts,
+    target: TargetFacts,
+    actor: ActorFacts,
     pub(crate) restores: Restores,
 }
 
@@ -95,19 +113,25 @@ impl Provenance {
         let entries = installation.map_or(&[][..], |it| &it.releases);
         Self {
             newest: installation.map(|it| it.version),
-            of_tasks,
-            of_original_tasks: originals.filter_map(|task| version_of(task)).max(),
-            remembered: match &view.memory.known {
-                None => Remembered::Nothing,
-                Some(known) if known.is_own => Remembered::Made(known.up_to),
-                Some(known) => Remembered::Found(known.installation.as_ref().map(|it| it.version)),
+            tasks: TaskFacts {
+                newest: of_tasks,
+                newest_original: originals.filter_map(|task| version_of(task)).max(),
             },
-            published: published(status, view.target.created),
-            stored: layout::assigned_version(status.bootstrap_version),
-            has_assigned: view.memory.given.is_some(),
-            is_labelled: view.target.meta.restored.is_some(),
-            in_registry: view.memory.history,
-            target_created: view.target.created,
+            target: TargetFacts {
+                published: published(status, view.target.created),
+                stored: layout::assigned_version(status.bootstrap_version),
+                is_labelled: view.target.meta.restored.is_some(),
+                created: view.target.created,
+            },
+            actor: ActorFacts {
+                remembered: match &view.memory.known {
+                    None => Remembered::Nothing,
+                    Some(known) if known.is_own => Remembered::Made(known.up_to),
+                    Some(known) => Remembered::Found(known.installation.as_ref().map(|it| it.version)),
+                },
+                has_assigned: view.memory.given.is_some(),
+                in_registry: view.memory.history,
+            },
             restores: Restores::of(view, status, entries),
         }
     }
@@ -115,48 +139,52 @@ impl Provenance {
     /// Returns whether this Target object has made the newest chart, or has decided about all its entries and then named it in the
     /// status.
     pub(crate) fn is_own(&self) -> bool {
-        let made = match self.remembered {
+        let made = match self.actor.remembered {
             Remembered::Made(version) => Some(version),
             Remembered::Nothing | Remembered::Found(_) => None,
         };
-        let own_up_to = self.of_original_tasks.max(made).max(self.published).unwrap_or_default();
+        let own_up_to = self.tasks.newest_original.max(made).max(self.target.published).unwrap_or_default();
         self.newest.is_some_and(|version| (1..=own_up_to).contains(&version))
     }
 
     /// Returns whether only tasks that may come from a backup say what the cluster runs. The registry may have later charts.
     pub(crate) fn must_read_registry(&self) -> bool {
-        let has_made_a_task = self.has_assigned && self.of_original_tasks.is_some();
-        self.of_tasks.is_some()
+        let has_made_a_task = self.actor.has_assigned && self.tasks.newest_original.is_some();
+        self.tasks.newest.is_some()
             && !has_made_a_task
-            && self.remembered == Remembered::Nothing
-            && self.in_registry.is_none()
+            && self.actor.remembered == Remembered::Nothing
+            && self.actor.in_registry.is_none()
     }
 
     /// Returns whether a look-up has found a [later](is_later) chart, and no task follows it yet.
     pub(crate) fn has_found_later_chart(&self) -> bool {
-        is_later(self.found_version(), self.stored.max(self.of_tasks.unwrap_or_default()), self.is_labelled)
+        is_later(
+            self.found_version(),
+            self.target.stored.max(self.tasks.newest.unwrap_or_default()),
+            self.target.is_labelled,
+        )
     }
 
     /// Returns the highest version in the registry, or `None` until the actor has looked.
     pub(crate) fn in_registry(&self) -> Option<i64> {
-        self.in_registry
+        self.actor.in_registry
     }
 
     /// Returns whether the actor knows a later chart than the tasks have.
     pub(super) fn is_ahead_of_tasks(&self) -> bool {
-        self.newest > self.of_tasks
+        self.newest > self.tasks.newest
     }
 
     /// Returns whether the registry has a chart that is later than `pushed`, and does not come from a `pending` task. Unlike
     /// [`Self::is_ahead_of_tasks`], this stays true until the next chart is pushed.
     pub(super) fn has_lost_chart_after(&self, pushed: i64, pending: impl Iterator<Item = i64>) -> bool {
         let next = pending.filter(|version| *version > pushed).min();
-        self.in_registry > Some(pushed) && next > Some(pushed + 1)
+        self.actor.in_registry > Some(pushed) && next > Some(pushed + 1)
     }
 
     /// Returns the version of the chart that a look-up has found; 0 if there is none.
     pub(crate) fn found_version(&self) -> i64 {
-        match self.remembered {
+        match self.actor.remembered {
             Remembered::Found(version) => version.unwrap_or_default(),
             Remembered::Nothing | Remembered::Made(_) => 0,
         }
@@ -164,7 +192,8 @@ impl Provenance {
 
     /// Returns whether a cluster may run charts of a Target whose status names none.
     pub(crate) fn had_earlier_charts(&self) -> bool {
-        self.stored > 0 && !self.has_assigned || self.in_registry.is_some_and(|highest| highest > 0)
+        self.target.stored > 0 && !self.actor.has_assigned
+            || self.actor.in_registry.is_some_and(|highest| highest > 0)
     }
 
     /// Returns whether `entry` is as this Target object has found it in the chart of another one.
@@ -179,7 +208,7 @@ impl Provenance {
 
     /// Returns whether a removal began under an earlier Target object.
     pub(crate) fn predates(&self, removal: &RemovedRelease) -> bool {
-        removal.inherited || removal.time.is_some_and(|time| time < self.target_created)
+        removal.inherited || removal.time.is_some_and(|time| time < self.target.created)
     }
 }
 
@@ -202,14 +231,18 @@ mod tests {
         };
         Provenance {
             newest: find("tasks").max(find("made")).max(find("found")),
-            of_tasks: find("tasks"),
-            of_original_tasks: find("original"),
-            remembered,
-            published: find("published"),
-            stored: find("stored").unwrap_or_default(),
-            has_assigned: words.contains("assigned"),
-            is_labelled: words.contains("labelled"),
-            in_registry: find("registry"),
+            tasks: TaskFacts { newest: find("tasks"), newest_original: find("original") },
+            target: TargetFacts {
+                published: find("published"),
+                stored: find("stored").unwrap_or_default(),
+                is_labelled: words.contains("labelled"),
+                created: 0,
+            },
+            actor: ActorFacts {
+                remembered,
+                has_assigned: words.contains("assigned"),
+                in_registry: find("registry"),
+            },
             ..Provenance::default()
         }
     }

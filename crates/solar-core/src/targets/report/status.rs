@@ -140,7 +140,7 @@ pub(crate) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus 
     status.held = held::to_status(&next.holds, &status.held);
     status.held.retain(|held| {
         held.identity.is_some()
-            || matches!(HoldReason::of(held), HoldReason::Faulty | HoldReason::Blocked | HoldReason::Restored)
+            || matches!(HoldReason::of(held), HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored)
     });
     let message = format!(
         "The Target is suspended: remove the annotation {} to continue",
