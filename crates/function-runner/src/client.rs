@@ -15,7 +15,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use krm::{FunctionError, FunctionOutput, FunctionRequest, FunctionRunner};
-use oci_registry::pem::{self, InvalidPem};
+use net_settings::pem::{self, InvalidPem};
 use prost::Message;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;

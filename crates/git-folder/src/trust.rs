@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use oci_registry::ProxyRules;
+use net_settings::proxy::ProxyRules;
 
 use crate::error::{Error, ErrorKind};
 use crate::http::cause_of;
@@ -54,7 +54,7 @@ fn read(path: &Path) -> Result<Vec<u8>, Error> {
 
 fn build(ca_file: Option<(&Path, &[u8])>) -> Result<reqwest::Client, Error> {
     let parse = |(path, pem): (&Path, &[u8])| {
-        let plain = oci_registry::pem::certificates(pem).map_err(|why| why.to_string());
+        let plain = net_settings::pem::certificates(pem).map_err(|why| why.to_string());
         let parsed =
             plain.and_then(|it| reqwest::Certificate::from_pem_bundle(it.as_bytes()).map_err(cause_of));
         parsed.map_err(|why| {

@@ -13,11 +13,13 @@ use bytes::Bytes;
 use futures::{StreamExt as _, TryStreamExt as _};
 use http::{Response, StatusCode};
 use lru::LruCache;
+use net_settings::proxy::{FixedProxies, ProxyRules};
 use oci_client::client::{Certificate, CertificateEncoding, ClientConfig, ClientProtocol};
 use oci_client::errors::{OciDistributionError, OciErrorCode};
 use oci_client::secrets::RegistryAuth;
 use oci_client::token_cache::RegistryTokenType;
 use oci_client::{Client, RegistryOperation};
+use url::Url;
 
 use super::Digest;
 use super::auth::Authorization;
@@ -26,7 +28,6 @@ use super::client::RegistryClient;
 use super::download::{Chunks, Downloads, InMemory, wrong_digest};
 use super::error::{OciError, OciErrorKind};
 use super::http_transport::{CONNECT_TIMEOUT, HttpTransport, USER_AGENT, cause_of, failure};
-use super::proxy::ProxyRules;
 use super::session::{count, transport_failure};
 
 const MAX_CLIENTS: NonZeroUsize = NonZeroUsize::new(32).unwrap();
@@ -71,7 +72,7 @@ impl HttpDownloads {
                 user_agent: USER_AGENT,
                 ..ClientConfig::default()
             };
-            ProxyRules::from_env().configure(&mut config, &registry);
+            set_proxies(&mut config, &ProxyRules::from_env(), &registry);
             // `Client::new` would ignore an invalid configuration.
             Client::try_from(config).map_err(|error| {
                 let cause = match error {
@@ -193,5 +194,35 @@ fn unanswered(error: reqwest::Error, after: Duration) -> OciErrorKind {
         OciErrorKind::TimedOut { after }
     } else {
         transport_failure(failure(error), 0)
+    }
+}
+
+fn set_proxies(config: &mut ClientConfig, rules: &ProxyRules, registry: &Url) {
+    let FixedProxies { https, http, no_proxy } = FixedProxies::of(rules, registry);
+    (config.https_proxy, config.http_proxy, config.no_proxy) = (https, http, Some(no_proxy));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn downloads_get_the_same_proxies_and_exceptions() {
+        let rules = ProxyRules::from_variables(|name| match name {
+            "HTTPS_PROXY" => Some("s.example:3128".into()),
+            "ALL_PROXY" => Some("socks5://all.example:1080".into()),
+            "NO_PROXY" => Some("*.a.example, b.example:5000".into()),
+            _ => None,
+        });
+        for (registry, own) in [("https://b.example:5000", "b.example,"), ("https://b.example", "")] {
+            let mut config = ClientConfig::default();
+            set_proxies(&mut config, &rules, &Url::parse(registry).expect("a URL"));
+            assert_eq!(config.https_proxy.as_deref(), Some("http://s.example:3128/"));
+            assert_eq!(config.http_proxy.as_deref(), Some("socks5://all.example:1080"));
+            assert_eq!(
+                config.no_proxy,
+                Some(format!("localhost,127.0.0.0/8,::1,{own}a.example,b.example:5000"))
+            );
+        }
     }
 }

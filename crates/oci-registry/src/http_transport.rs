@@ -9,10 +9,10 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
+use super::ProxyRules;
 use super::client::RegistryClient;
 use super::http_download::HttpDownloads;
 use super::pem::{self, InvalidPem};
-use super::proxy::ProxyRules;
 use super::session::Timeouts;
 use super::transport::{ByteStream, Transport, TransportError};
 

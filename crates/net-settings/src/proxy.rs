@@ -3,7 +3,6 @@
 use std::fmt;
 use std::net::IpAddr;
 
-use oci_client::client::ClientConfig;
 use url::{Host, Url};
 
 /// What separates the entries of `NO_PROXY`.
@@ -54,20 +53,6 @@ impl ProxyRules {
         if self.is_direct(target) { Ok(None) } else { self.proxy_of(target.scheme()) }
     }
 
-    /// Sets the proxies of a client for `registry`. It only takes lists, so an exception with a port applies to the
-    /// registry, but not to the hosts that it redirects to.
-    pub(super) fn configure(&self, config: &mut ClientConfig, registry: &Url) {
-        let proxy = |scheme| self.proxy_of(scheme).ok().flatten().map(String::from);
-        (config.https_proxy, config.http_proxy) = (proxy("https"), proxy("http"));
-        let own = registry
-            .host_str()
-            .filter(|_| self.is_direct(registry))
-            .map(|host| host.trim_matches(['[', ']']));
-        let stated = self.exceptions.split(SEPARATORS).map(|entry| entry.trim_start_matches("*."));
-        let direct = ["localhost", "127.0.0.0/8", "::1"].into_iter().chain(own).chain(stated);
-        config.no_proxy = Some(direct.filter(|entry| !entry.is_empty()).collect::<Vec<_>>().join(","));
-    }
-
     fn proxy_of(&self, scheme: &str) -> Result<Option<Url>, InvalidProxy> {
         let own = if scheme == "https" { &self.https } else { &self.http };
         let Some(proxy) = own.as_deref().or(self.all.as_deref()) else { return Ok(None) };
@@ -100,6 +85,30 @@ impl ProxyRules {
             };
             has_host && (port.is_none() || port == target.port_or_known_default())
         })
+    }
+}
+
+/// The rules for a client that only takes fixed proxies and a list of exceptions.
+pub struct FixedProxies {
+    /// The proxy for HTTPS. It may contain a password.
+    pub https: Option<String>,
+    /// The proxy for HTTP. It may contain a password.
+    pub http: Option<String>,
+    /// The hosts that are reached directly, separated by commas.
+    pub no_proxy: String,
+}
+
+impl FixedProxies {
+    /// Returns the settings for a client of `server`. An exception with a port applies to the server, but not to the hosts that it
+    /// redirects to.
+    pub fn of(rules: &ProxyRules, server: &Url) -> Self {
+        let proxy = |scheme| rules.proxy_of(scheme).ok().flatten().map(String::from);
+        let own =
+            server.host_str().filter(|_| rules.is_direct(server)).map(|host| host.trim_matches(['[', ']']));
+        let stated = rules.exceptions.split(SEPARATORS).map(|entry| entry.trim_start_matches("*."));
+        let direct = ["localhost", "127.0.0.0/8", "::1"].into_iter().chain(own).chain(stated);
+        let no_proxy = direct.filter(|entry| !entry.is_empty()).collect::<Vec<_>>().join(",");
+        Self { https: proxy("https"), http: proxy("http"), no_proxy }
     }
 }
 
@@ -178,26 +187,6 @@ mod tests {
             );
             let expected = (!is_direct).then(|| "http://p.example:3128/".to_owned());
             assert_eq!(found, Ok(expected), "{host} with {no_proxy:?}");
-        }
-    }
-
-    #[test]
-    fn downloads_get_the_same_proxies_and_exceptions() {
-        let rules = ProxyRules::from_variables(|name| match name {
-            "HTTPS_PROXY" => Some("s.example:3128".into()),
-            "ALL_PROXY" => Some("socks5://all.example:1080".into()),
-            "NO_PROXY" => Some("*.a.example, b.example:5000".into()),
-            _ => None,
-        });
-        for (registry, own) in [("https://b.example:5000", "b.example,"), ("https://b.example", "")] {
-            let mut config = ClientConfig::default();
-            rules.configure(&mut config, &Url::parse(registry).expect("a URL"));
-            assert_eq!(config.https_proxy.as_deref(), Some("http://s.example:3128/"));
-            assert_eq!(config.http_proxy.as_deref(), Some("socks5://all.example:1080"));
-            assert_eq!(
-                config.no_proxy,
-                Some(format!("localhost,127.0.0.0/8,::1,{own}a.example,b.example:5000"))
-            );
         }
     }
 
