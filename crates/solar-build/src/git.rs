@@ -6,9 +6,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
+use solar_process::without_credentials;
 use tokio::process::Command;
 
-use crate::programs::{Programs, without_credentials};
+use crate::programs::Programs;
 
 /// The most characters of a commit's subject that are recorded.
 const MAX_SUBJECT: usize = 200;

@@ -1,12 +1,9 @@
-//! Runs Helm, kustomize and git within limits.
+//! Runs Helm, kustomize and git from blocking code, a few at a time, and words their failures.
 
-use std::io;
-use std::process::Stdio;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
-use tokio::io::{AsyncRead, AsyncReadExt as _};
-use tokio::process::{Child, Command};
+use solar_process::{Failure as Cause, Limits, without_credentials};
+use tokio::process::Command;
 use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -52,65 +49,33 @@ impl Programs {
     /// Returns what `command` prints. The program and its children have ended when it returns.
     pub fn run(&self, command: &mut Command) -> Result<Vec<u8>, Failure> {
         let name = command.as_std().get_program().display().to_string();
-        let failure = |why: String| Failure::Other(format!("`{name}` {why}"));
-        let interrupted = || failure("was interrupted".to_owned());
-        // In a group of its own it cannot ask at the terminal, and its children can be stopped with it.
-        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
         command.env("GIT_TERMINAL_PROMPT", "0");
-        self.runtime.block_on(async {
+        let limits = Limits { time: self.timeout, output: MAX_OUTPUT, memory: None };
+        let printed = self.runtime.block_on(async {
             let _slot =
-                self.cancel.run_until_cancelled(self.slots.acquire()).await.ok_or_else(interrupted)?;
-            let mut child = command.spawn().map_err(|error| match error.kind() {
-                io::ErrorKind::NotFound => Failure::Missing,
-                _ => failure(format!("cannot be run: {error}")),
-            })?;
-            let ended = tokio::time::timeout(self.timeout, output(&mut child));
-            let result = match self.cancel.run_until_cancelled(ended).await {
-                None => Err(interrupted()),
-                Some(Err(_)) => Err(failure(format!(
-                    "has not finished within {:?}, and was stopped (--timeout)",
-                    self.timeout
-                ))),
-                Some(Ok(result)) => result.map_err(failure),
-            };
-            stop(&mut child).await;
-            result
-        })
+                self.cancel.run_until_cancelled(self.slots.acquire()).await.ok_or(Cause::Interrupted)?;
+            solar_process::run(command, limits, self.cancel.cancelled()).await
+        });
+        printed.map_err(|cause| self.failure(&name, cause))
     }
-}
 
-async fn output(child: &mut Child) -> Result<Vec<u8>, String> {
-    let (printed, errors) = tokio::try_join!(biased; read(child.stdout.take()), read(child.stderr.take()))?;
-    let status = child.wait().await.map_err(|error| format!("cannot be awaited: {error}"))?;
-    if status.success() {
-        return Ok(printed);
-    }
-    Err(format!(
-        "has failed: {}",
-        message(&String::from_utf8_lossy(&errors)).unwrap_or_else(|| status.to_string())
-    ))
-}
-
-async fn read(pipe: Option<impl AsyncRead + Unpin>) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    if let Some(pipe) = pipe {
-        pipe.take(MAX_OUTPUT + 1)
-            .read_to_end(&mut bytes)
-            .await
-            .map_err(|error| format!("cannot be read: {error}"))?;
-    }
-    if bytes.len() as u64 > MAX_OUTPUT {
-        return Err(format!("prints more than {} MiB", MAX_OUTPUT >> 20));
-    }
-    Ok(bytes)
-}
-
-/// Kills a program that still runs, with its children.
-async fn stop(child: &mut Child) {
-    if let Some(group) = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
-        // Both fail only if it has ended meanwhile.
-        let _ = kill_process_group(group, Signal::KILL);
-        let _ = child.wait().await;
+    fn failure(&self, name: &str, cause: Cause) -> Failure {
+        let why = match cause {
+            Cause::Missing => return Failure::Missing,
+            Cause::Start(error) => format!("cannot be run: {error}"),
+            Cause::Read(error) => format!("cannot be read: {error}"),
+            Cause::Wait(error) => format!("cannot be awaited: {error}"),
+            Cause::TooMuchOutput => format!("prints more than {} MiB", MAX_OUTPUT >> 20),
+            Cause::TimedOut => {
+                format!("has not finished within {:?}, and was stopped (--timeout)", self.timeout)
+            }
+            Cause::Interrupted => "was interrupted".to_owned(),
+            Cause::Exited { status, errors } => {
+                let said = message(&String::from_utf8_lossy(&errors));
+                format!("has failed: {}", said.unwrap_or_else(|| status.to_string()))
+            }
+        };
+        Failure::Other(format!("`{name}` {why}"))
     }
 }
 
@@ -131,15 +96,8 @@ fn message(errors: &str) -> Option<String> {
     }
 }
 
-/// Removes the user, the password and the query from an address such as `https://user:token@host/path?key=1`.
-pub(crate) fn without_credentials(word: &str) -> String {
-    let Some((scheme, rest)) = word.split_once("://") else { return word.to_owned() };
-    let rest = rest.rsplit_once('@').map_or(rest, |(_, place)| place);
-    format!("{scheme}://{}", rest.split('?').next().unwrap_or_default())
-}
-
-#[cfg(test)]
-mod tests {
+#[cfg(all(test, feature = "all-tests"))]
+mod system {
     use super::*;
 
     fn shell(script: &str) -> Command {

@@ -1,26 +1,25 @@
 //! Runs Helm or kustomize within limits, and without access to a cluster or to the user's settings for them.
 
-use std::fs::{self, File, Permissions};
-use std::io::{self, Read as _};
+use std::fs::{self, Permissions};
+use std::io;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
-use std::process::Stdio;
 use std::time::Duration;
 
 use serde_json::Value;
+use solar_process::{Failure as Cause, Limits};
 use tempfile::TempDir;
-use tokio::process::{Child, Command};
+use tokio::process::Command;
 
 use crate::private::Private;
 
 /// The most bytes of output. Helm could not store a larger release.
 const MAX_OUTPUT: u64 = 16 << 20;
-/// The most bytes of a program's errors that are read.
-const MAX_ERRORS: u64 = 64 << 10;
+/// The most bytes of a program's errors that are searched for its message.
+const MAX_ERRORS: usize = 64 << 10;
 /// The most characters of its message that are shown.
 const MAX_MESSAGE: usize = 400;
-/// How often the size of the output is checked.
-const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+/// The most bytes of memory, so that a template that grows without end fails before the machine does.
+const MAX_MEMORY: u64 = 2 << 30;
 
 /// Why a program gave no objects. Each variant has a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -79,75 +78,41 @@ impl Workplace {
 
     /// Returns what `program` prints.
     pub async fn run(&self, program: &str, arguments: &[&str]) -> Result<Vec<u8>, Failure> {
-        let (folder, title) = (self.folder.path(), if program == "helm" { "Helm" } else { program });
-        let (output, errors) = (folder.join("output"), folder.join("errors"));
-        let spawn = || {
-            let mut command = Command::new(program);
-            command.args(arguments).current_dir(folder).env_clear().env("HOME", folder);
-            command.envs(std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(finds_program)));
-            command.envs(PRIVATE_PLACES.map(|name| (name, folder.join("home"))));
-            command.stdin(Stdio::null()).stdout(File::create(&output)?).stderr(File::create(&errors)?);
-            command.kill_on_drop(true).spawn()
-        };
-        let mut child = spawn().map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound => Failure::Missing(format!("`{program}` is not on the PATH")),
-            _ => Failure::Broken(format!("`{program}` cannot be run: {error}")),
-        })?;
-        limit_memory(&child);
+        let folder = self.folder.path();
+        let mut command = Command::new(program);
+        command.args(arguments).current_dir(folder).env_clear().env("HOME", folder);
+        command.envs(std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(finds_program)));
+        command.envs(PRIVATE_PLACES.map(|name| (name, folder.join("home"))));
+        let limits = Limits { time: self.timeout, output: MAX_OUTPUT, memory: Some(MAX_MEMORY) };
+        // Callers interrupt it by dropping the future.
+        let printed = solar_process::run(&mut command, limits, std::future::pending()).await;
+        printed.map_err(|cause| self.failure(program, cause))
+    }
 
-        let is_too_large =
-            || [&output, &errors].iter().any(|it| it.metadata().is_ok_and(|it| it.len() > MAX_OUTPUT));
-        let wait = async {
-            loop {
-                let ended = tokio::time::timeout(CHECK_INTERVAL, child.wait()).await;
-                if is_too_large() {
-                    return Err(Failure::Refused(format!(
-                        "its chart renders more than {} MiB",
-                        MAX_OUTPUT >> 20
-                    )));
-                }
-                if let Ok(ended) = ended {
-                    return ended
-                        .map_err(|error| Failure::Broken(format!("`{program}` cannot be awaited: {error}")));
-                }
+    fn failure(&self, program: &str, cause: Cause) -> Failure {
+        let title = if program == "helm" { "Helm" } else { program };
+        match cause {
+            Cause::Missing => Failure::Missing(format!("`{program}` is not on the PATH")),
+            Cause::Start(error) => Failure::Broken(format!("`{program}` cannot be run: {error}")),
+            Cause::Read(error) => Failure::Broken(format!("the output of {title} cannot be read: {error}")),
+            Cause::Wait(error) => Failure::Broken(format!("`{program}` cannot be awaited: {error}")),
+            Cause::TooMuchOutput => {
+                Failure::Refused(format!("its chart renders more than {} MiB", MAX_OUTPUT >> 20))
             }
-        };
-        let status = tokio::time::timeout(self.timeout, wait).await.map_err(|_| {
-            Failure::Broken(format!(
+            Cause::TimedOut => Failure::Broken(format!(
                 "{title} has not finished within {} s ({})",
                 self.timeout.as_secs(),
                 self.flag
-            ))
-        })??;
-        if !status.success() {
-            let cause = read_errors(&errors)
-                .and_then(|it| message(&self.private.hide(&it)))
-                .unwrap_or_else(|| status.to_string());
-            return Err(Failure::Refused(format!("{title} has failed: {cause}")));
+            )),
+            Cause::Interrupted => Failure::Broken(format!("{title} was interrupted")),
+            Cause::Exited { status, mut errors } => {
+                errors.truncate(MAX_ERRORS);
+                let said = message(&self.private.hide(&String::from_utf8_lossy(&errors)));
+                let cause = said.unwrap_or_else(|| status.to_string());
+                Failure::Refused(format!("{title} has failed: {cause}"))
+            }
         }
-        fs::read(&output)
-            .map_err(|error| Failure::Broken(format!("the output of {title} cannot be read: {error}")))
     }
-}
-
-/// Lets a template that grows without end fail before the machine does.
-#[cfg(target_os = "linux")]
-fn limit_memory(child: &Child) {
-    use rustix::process::{Pid, Resource, Rlimit, prlimit};
-    const MAX_MEMORY: Option<u64> = Some(2 << 30);
-    if let Some(process) = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)) {
-        // It may have ended, or have a lower limit.
-        let _ = prlimit(Some(process), Resource::Data, Rlimit { current: MAX_MEMORY, maximum: MAX_MEMORY });
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn limit_memory(_: &Child) {}
-
-fn read_errors(path: &Path) -> Option<String> {
-    let mut bytes = Vec::new();
-    File::open(path).ok()?.take(MAX_ERRORS).read_to_end(&mut bytes).ok()?;
-    Some(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Returns the first paragraph of the error, without the warnings before it, which may quote values.

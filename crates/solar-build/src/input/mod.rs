@@ -99,20 +99,9 @@ pub fn drop_nulls(manifest: &mut Value) {
 mod tests {
     use serde_json::json;
 
-    /// Returns what kubectl makes of a value in a manifest.
-    fn read_by(kubectl: &std::path::Path, text: &str) -> serde_json::Value {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&file, format!("apiVersion: a/v1\nkind: A\nmetadata: {{name: a}}\nspec: {text}"))
-            .unwrap();
-        let mut command = std::process::Command::new(kubectl);
-        command.args(["annotate", "--local", "a=b", "-o", "jsonpath={.spec}", "-f"]).arg(file.path());
-        serde_json::from_slice(&command.output().unwrap().stdout).unwrap()
-    }
-
-    #[test]
-    fn yaml_is_read_as_kubectl_reads_it() {
-        let kubectl = test_bed::tool("kubectl");
-        for (text, expected) in [
+    /// Returns texts in YAML, and what kubectl makes of them.
+    fn readings() -> Vec<(&'static str, serde_json::Value)> {
+        vec![
             (
                 "[y, N, On, oN, 'on', !!str on, !!bool yes]",
                 json!([true, false, true, "oN", "on", "on", true]),
@@ -131,10 +120,33 @@ mod tests {
             ("{a: 1, <<: {a: 2, b: 2}, b: 3}", json!({ "a": 2, "b": 3 })),
             ("[&x {a: 1}, {<<: [*x, {a: 2, b: 2}]}]", json!([{ "a": 1 }, { "a": 1, "b": 2 }])),
             (r#"{"a": 1.0, "b": 18446744073709551615}"#, json!({ "a": 1, "b": 1.844_674_407_370_955_2e19 })),
-        ] {
-            if let Some(kubectl) = &kubectl {
-                assert_eq!(read_by(kubectl, text), expected, "{text}");
+        ]
+    }
+
+    #[cfg(feature = "all-tests")]
+    mod system {
+        /// Returns what kubectl makes of a value in a manifest.
+        fn read_by(kubectl: &std::path::Path, text: &str) -> serde_json::Value {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, format!("apiVersion: a/v1\nkind: A\nmetadata: {{name: a}}\nspec: {text}"))
+                .unwrap();
+            let mut command = std::process::Command::new(kubectl);
+            command.args(["annotate", "--local", "a=b", "-o", "jsonpath={.spec}", "-f"]).arg(file.path());
+            serde_json::from_slice(&command.output().unwrap().stdout).unwrap()
+        }
+
+        #[test]
+        fn kubectl_gives_the_expected_readings() {
+            let Some(kubectl) = test_bed::tool("kubectl") else { return };
+            for (text, expected) in super::readings() {
+                assert_eq!(read_by(&kubectl, text), expected, "{text}");
             }
+        }
+    }
+
+    #[test]
+    fn yaml_is_read_as_kubectl_reads_it() {
+        for (text, expected) in readings() {
             assert_eq!(super::documents(text), Ok(vec![expected]), "{text}");
         }
     }
