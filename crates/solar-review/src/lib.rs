@@ -13,7 +13,7 @@ mod job;
 pub mod markdown;
 mod neighbours;
 mod objects;
-mod patches;
+pub mod patches;
 mod private;
 mod program;
 mod render;

@@ -43,10 +43,9 @@ pub(crate) type Objects = BTreeMap<Key, Object>;
 impl Key {
     pub fn of(object: &Value) -> Self {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let api_version = text(&object["apiVersion"]);
         Self {
             kind: text(&object["kind"]),
-            group: api_version.split_once('/').map(|(group, _)| group.to_owned()).unwrap_or_default(),
+            group: group_and_version(object).0.to_owned(),
             namespace: text(&object["metadata"]["namespace"]),
             name: text(&object["metadata"]["name"]),
             occurrence: 0,
@@ -56,6 +55,12 @@ impl Key {
     pub fn is_secret(&self) -> bool {
         self.kind == "Secret" && self.group.is_empty()
     }
+}
+
+/// Splits the `apiVersion` of an object. The core group is empty.
+pub(crate) fn group_and_version(object: &Value) -> (&str, &str) {
+    let api_version = object["apiVersion"].as_str().unwrap_or_default();
+    api_version.split_once('/').unwrap_or(("", api_version))
 }
 
 /// Returns the objects among `documents`, with the items of each list in its place.

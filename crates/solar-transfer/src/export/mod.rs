@@ -6,7 +6,6 @@ mod failures;
 mod file;
 mod find;
 mod images;
-mod patches;
 mod platform;
 mod since;
 mod source;

@@ -8,11 +8,11 @@ use solar_core::host;
 use solar_core::identity::{self, Identity};
 use solar_render::WorkloadContent;
 use solar_review::helm::{Installation, OLDEST_KUBERNETES, Rendered};
+use solar_review::patches;
 
 use super::delivery::Workload;
 use super::find::Search;
 use super::images::{self, Mentions, Need};
-use super::patches;
 use super::wanted::{Role, Wanted};
 
 /// Where a workload without a namespace is installed, unless Flux has another namespace.
@@ -139,7 +139,7 @@ impl Search<'_> {
         }
         let images = |objects: Vec<Value>| {
             let patched =
-                (!helm.patches.is_empty()).then(|| patches::apply(&objects, &helm.patches)).transpose();
+                (!helm.patches.is_empty()).then(|| patches::estimate(&objects, &helm.patches)).transpose();
             let patched = patched.unwrap_or_else(|why| {
                 self.doubts.raise(&format!("the images of {owner} are those without patches: {why}"));
                 None
@@ -196,4 +196,47 @@ pub(super) fn covers(pattern: &str, image: &Wanted) -> bool {
             (&named.host, &named.repository) == (&image.host, &image.repository)
         }
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_patch_replaces_an_image_if_it_certainly_applies_and_adds_one_if_it_may() {
+        let replace = "- {op: replace, path: /spec/containers/0/image, value: new}";
+        let named = |rest: &str| format!("kind: Pod\nmetadata: {{name: web}}\n{rest}");
+        let table: [(String, _, Result<&[_], _>); 10] = [
+            (replace.into(), json!({ "kind": "Pod" }), Ok(&["new"])),
+            (replace.into(), json!({ "kind": "Job" }), Ok(&["old"])),
+            (replace.into(), json!({ "name": "w.*" }), Ok(&["new", "old"])),
+            (replace.into(), json!({ "labelSelector": "a=b" }), Ok(&["new", "old"])),
+            (named("spec: {containers: [{name: main, image: new}]}"), Value::Null, Ok(&["new"])),
+            (named("spec: {containers: [{name: side, image: new}]}"), Value::Null, Ok(&["new", "old"])),
+            (named("spec: {containers: [{name: main, tty: true}]}"), Value::Null, Ok(&["old"])),
+            (named("spec: {containers: [{name: main, $patch: delete}]}"), Value::Null, Ok(&[])),
+            (named("$patch: delete"), Value::Null, Ok(&[])),
+            ("- {op: remove, path: /nothing}".into(), json!({ "kind": "Pod" }), Err("spec.helm.patches[0]")),
+        ];
+        let pod = json!({
+            "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" },
+            "spec": { "containers": [{ "name": "main", "image": "old" }] },
+        });
+        for (patch, target, expected) in table {
+            let patches = [serde_json::from_value(json!({ "patch": patch, "target": target })).unwrap()];
+            match (patches::estimate(std::slice::from_ref(&pod), &patches), expected) {
+                (Ok(objects), Ok(expected)) => {
+                    assert_eq!(
+                        images::of_objects(&objects).into_keys().collect::<Vec<_>>(),
+                        expected,
+                        "{patch} {target}"
+                    );
+                }
+                (Err(why), Err(part)) => assert!(why.contains(part), "{why}"),
+                (found, _) => panic!("{patch}: {found:?}"),
+            }
+        }
+    }
 }

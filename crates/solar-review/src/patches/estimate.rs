@@ -6,6 +6,8 @@ use serde_json::Value;
 use solar_api::{HelmPatch, ObjectSelector};
 use solar_build::input;
 
+use crate::objects::group_and_version;
+
 /// Whether a patch applies to an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Applies {
@@ -14,8 +16,8 @@ enum Applies {
     Yes,
 }
 
-/// Returns the objects after `patches`. The error names the patch that cannot be applied.
-pub(super) fn apply(objects: &[Value], patches: &[HelmPatch]) -> Result<Vec<Value>, String> {
+/// Returns each form that the objects may have after `patches`. The error names the patch that cannot be applied.
+pub fn estimate(objects: &[Value], patches: &[HelmPatch]) -> Result<Vec<Value>, String> {
     // Each object has a form for the certain patches, and one for all that may apply.
     let (mut least, mut most) = (objects.to_vec(), objects.to_vec());
     let mut between = Vec::new();
@@ -48,8 +50,7 @@ fn named_by(patch: &Value) -> ObjectSelector {
 }
 
 fn applies(target: &ObjectSelector, object: &Value) -> Applies {
-    let api_version = object["apiVersion"].as_str().unwrap_or_default();
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let (group, version) = group_and_version(object);
     let metadata = &object["metadata"];
     let fields = [
         (&target.group, Some(group)),
@@ -106,49 +107,5 @@ fn merge(value: &mut Value, patch: &Value) {
             }
         }
         _ => *value = patch.clone(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::super::images;
-    use super::*;
-
-    #[test]
-    fn a_patch_replaces_an_image_if_it_certainly_applies_and_adds_one_if_it_may() {
-        let replace = "- {op: replace, path: /spec/containers/0/image, value: new}";
-        let named = |rest: &str| format!("kind: Pod\nmetadata: {{name: web}}\n{rest}");
-        let table: [(String, _, Result<&[_], _>); 10] = [
-            (replace.into(), json!({ "kind": "Pod" }), Ok(&["new"])),
-            (replace.into(), json!({ "kind": "Job" }), Ok(&["old"])),
-            (replace.into(), json!({ "name": "w.*" }), Ok(&["new", "old"])),
-            (replace.into(), json!({ "labelSelector": "a=b" }), Ok(&["new", "old"])),
-            (named("spec: {containers: [{name: main, image: new}]}"), Value::Null, Ok(&["new"])),
-            (named("spec: {containers: [{name: side, image: new}]}"), Value::Null, Ok(&["new", "old"])),
-            (named("spec: {containers: [{name: main, tty: true}]}"), Value::Null, Ok(&["old"])),
-            (named("spec: {containers: [{name: main, $patch: delete}]}"), Value::Null, Ok(&[])),
-            (named("$patch: delete"), Value::Null, Ok(&[])),
-            ("- {op: remove, path: /nothing}".into(), json!({ "kind": "Pod" }), Err("spec.helm.patches[0]")),
-        ];
-        let pod = json!({
-            "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" },
-            "spec": { "containers": [{ "name": "main", "image": "old" }] },
-        });
-        for (patch, target, expected) in table {
-            let patches = [serde_json::from_value(json!({ "patch": patch, "target": target })).unwrap()];
-            match (apply(std::slice::from_ref(&pod), &patches), expected) {
-                (Ok(objects), Ok(expected)) => {
-                    assert_eq!(
-                        images::of_objects(&objects).into_keys().collect::<Vec<_>>(),
-                        expected,
-                        "{patch} {target}"
-                    );
-                }
-                (Err(why), Err(part)) => assert!(why.contains(part), "{why}"),
-                (found, _) => panic!("{patch}: {found:?}"),
-            }
-        }
     }
 }
