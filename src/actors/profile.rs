@@ -5,11 +5,10 @@ use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use kube::api::ObjectMeta;
 use object_actors::{Action, Context, Reconciler};
 use serde_json::json;
 use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
-use solar_api::{LocalReference, ObjectReference, Profile, Release, ReleaseBinding, ReleaseBindingSpec};
+use solar_api::{Profile, Release, ReleaseBinding};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::labels;
@@ -23,7 +22,7 @@ use super::error::{ReconcileError, or_keep};
 use super::explain::{Explain, status_change};
 use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, current, keep, write_status};
-use super::references::{adopt, controlled_by};
+use super::references::adopt;
 use super::unreadable;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::messages::profile::ProfileMessage;
@@ -220,7 +219,7 @@ fn tell(ctx: &Context<ProfileBindingsKind>, refused: &Told) -> Result<(), Reconc
 async fn perform(app: &App, target: &ObjectName, step: BindingStep) -> Result<(), ReconcileError> {
     match step {
         BindingStep::Create { profile, name, release } => {
-            let mut binding = binding(&profile, name, target, &release);
+            let mut binding = profile::binding(&profile, name, target, &release);
             let owner = app.cache.read().profiles.get(&profile.name).cloned();
             binding.metadata.labels =
                 owner.and_then(|owner| labels::inherited(&app.options.inherit_labels, &owner.labels));
@@ -246,30 +245,6 @@ async fn perform(app: &App, target: &ObjectName, step: BindingStep) -> Result<()
         }
     }
     Ok(())
-}
-
-/// Returns the ReleaseBinding that `profile` creates for `target`.
-pub(crate) fn binding(
-    profile: &Meta,
-    name: String,
-    target: &ObjectName,
-    release: &ObjectName,
-) -> ReleaseBinding {
-    let namespace = &profile.name.namespace;
-    let target_ref: ObjectReference = target.reference_from(namespace);
-    ReleaseBinding {
-        metadata: ObjectMeta {
-            name: Some(name),
-            namespace: Some(namespace.to_string()),
-            owner_references: Some(vec![controlled_by::<Profile>(&profile.name, &profile.uid)]),
-            ..ObjectMeta::default()
-        },
-        spec: ReleaseBindingSpec {
-            target_ref,
-            release_ref: LocalReference { name: release.name.to_string() },
-        },
-        status: None,
-    }
 }
 
 fn binding_step(step: &BindingStep) -> String {

@@ -4,6 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::{Value, json};
 use solar_api::ObjectReference;
 use solar_core::object::ObjectName;
+pub use solar_core::object::controlled_by;
 
 use super::app::App;
 use super::error::ReconcileError;
@@ -14,18 +15,6 @@ use crate::adapters::kubernetes::{Expect, Namespaced};
 pub fn refer_to_registry(own: &str, name: &ObjectName) -> Value {
     let ObjectReference { name, namespace } = name.reference_from(own);
     json!({ "spec": { "registryRef": { "name": name, "namespace": namespace } } })
-}
-
-/// Returns a controller ownerReference to the `K` with this name and uid.
-pub fn controlled_by<K: Namespaced>(owner: &ObjectName, uid: &str) -> OwnerReference {
-    OwnerReference {
-        api_version: K::api_version(&()).into_owned(),
-        kind: K::kind(&()).into_owned(),
-        name: owner.name.to_string(),
-        uid: uid.to_owned(),
-        controller: Some(true),
-        block_owner_deletion: Some(true),
-    }
 }
 
 /// Like [`controlled_by`], but a deletion of the owner does not wait. That needs no permission for its finalizers.

@@ -2,23 +2,23 @@
 
 use std::ffi::OsStr;
 use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
-use solar_build::{Commit, Object, Options, Outcome, Sources};
+use solar_build::{Object, Sources};
+use solar_command::interruption::interruptible;
 use solar_command::terminal::{counted, duration, warning};
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
-use solar_transfer::{Progress, Threads};
+use solar_plan::{Builder, Place};
+use solar_transfer::Threads;
 use tokio_util::sync::CancellationToken;
 
-pub(super) use super::interruption::interruptible;
 use super::registries::RegistryArgs;
 use super::{build_push, warn};
 
@@ -89,41 +89,9 @@ impl TypedValueParser for Prefix {
     }
 }
 
-/// Where the sources of a build lie, and what they may be.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Place<'a> {
-    /// It takes the place of `--root`.
-    pub root: Option<&'a Path>,
-    pub commit: Option<&'a Commit>,
-    pub namespace: Option<&'a str>,
-    pub output: Option<&'a Path>,
-    pub may_be_empty: bool,
-}
-
 impl FolderArgs {
-    /// Builds all charts, with a line of progress on a terminal.
-    pub(super) fn build(
-        &self,
-        sources: &Sources,
-        Place { root, commit, namespace, output, may_be_empty }: Place<'_>,
-        cancel: &CancellationToken,
-    ) -> Outcome {
-        let line = OnceLock::new();
-        let progress =
-            |done: usize, all| line.get_or_init(|| Progress::counting("Building", all)).count(done);
-        let options = Options {
-            root: root.or(self.root.as_deref()),
-            commit,
-            may_be_empty,
-            namespace,
-            output,
-            timeout: self.timeout,
-            cancel,
-            progress: &progress,
-        };
-        let outcome = solar_build::build(sources, &options);
-        line.get().iter().for_each(|line| line.finish());
-        outcome
+    pub(super) fn builder(&self) -> Builder<'_> {
+        Builder { root: self.root.as_deref(), timeout: self.timeout }
     }
 }
 
@@ -141,7 +109,7 @@ pub fn run(args: &BuildArgs) -> ExitCode {
 fn build(args: &BuildArgs, sources: &Sources, cancel: &CancellationToken) -> Result<(), Vec<String>> {
     let place =
         Place { namespace: args.namespace.as_deref(), output: args.output.as_deref(), ..Place::default() };
-    let outcome = args.folders.build(sources, place, cancel);
+    let outcome = args.folders.builder().build(sources, place, cancel);
     outcome.warnings.iter().for_each(|text| warning(text));
     deliver(args, outcome.objects?, cancel).map_err(|why| vec![why])
 }

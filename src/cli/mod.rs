@@ -23,7 +23,6 @@ pub mod flags;
 pub mod function_runner;
 mod help;
 pub mod import;
-mod interruption;
 pub mod package;
 mod package_get;
 pub mod package_sync;

@@ -1,8 +1,9 @@
 //! The process: threads, signals and leader election.
 
 pub mod election;
-pub mod signals;
 pub mod threads;
+
+pub use solar_command::signals;
 
 /// Why a command or the process failed. It is only printed.
 pub type Failure = Box<dyn std::error::Error + Send + Sync>;

@@ -54,8 +54,12 @@ fn no_source_folder_has_the_name_of_build_output() {
 }
 
 /// The crates with the code behind the commands of `src/cli`.
-const COMMAND_CRATES: [&str; 3] =
-    ["crates/solar-command/src", "crates/solar-page/src", "crates/solar-transfer/src"];
+const COMMAND_CRATES: [&str; 4] = [
+    "crates/solar-command/src",
+    "crates/solar-page/src",
+    "crates/solar-plan/src",
+    "crates/solar-transfer/src",
+];
 
 #[test]
 fn commands_read_the_fleet_through_solar_fleet() {

@@ -89,15 +89,7 @@ impl Default for Options {
             max_background_tasks: 20,
             inherit_labels: Vec::new(),
             metrics_per_release: false,
-            target: TargetOptions {
-                strict: false,
-                stale_grace: Duration::from_secs(3_600),
-                keep_bootstraps: 3,
-                removal_delay: Duration::from_secs(120),
-                restore_lasts: Duration::from_hours(24),
-                max_uninstalls: None,
-                watched: None,
-            },
+            target: TargetOptions::standard(),
             artifact: ArtifactOptions {
                 unbound_grace: Duration::from_secs(300),
                 check_interval: Some(Duration::from_secs(6 * 3_600)),

@@ -5,22 +5,20 @@ use std::collections::BTreeSet;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use serde::Serialize;
+use solar_command::doctor::{self, Finding, Scope, about, manual, remedy};
 use solar_command::terminal::counted;
 use solar_core::content::TEMPLATE_VERSION;
 use solar_core::object::ObjectName;
 use solar_core::target_report::Observation;
 use solar_core::target_report::trust::Trust;
-use solar_explain::advice::{self, Advice, DOCS};
+use solar_explain::advice::{self, Advice};
 use solar_explain::escape::word;
 use solar_explain::fleet::{NOT_RECONCILED, Phase};
 use solar_explain::{Gap, Snapshot};
 
-use super::objects::{self, Scope};
 use crate::agent::flux::NO_FLUX;
 
 const MIB: u64 = 1 << 20;
-/// The most objects that a text names for one check.
-const NAMED: usize = 5;
 const ALL: Scope<'static> = &|_, _| true;
 
 /// What is known about an installation.
@@ -73,23 +71,6 @@ pub(super) enum Check {
     Alerts,
 }
 
-#[derive(Debug, Serialize)]
-pub(super) struct Finding {
-    pub message: String,
-    /// The objects that it concerns. The command of the advice is for the first.
-    pub objects: Vec<String>,
-    pub advice: Advice,
-}
-
-impl Finding {
-    /// Returns the first of its objects, and how many more there are.
-    pub(super) fn named(&self) -> String {
-        let (named, others) = self.objects.split_at(self.objects.len().min(NAMED));
-        let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-        named.join(", ") + &more
-    }
-}
-
 #[derive(Debug)]
 pub(super) enum Verdict {
     Passed,
@@ -109,10 +90,10 @@ impl Check {
             Self::Agents => agents(facts),
             Self::Reports => reports(facts),
             Self::Defaults => {
-                facts.need(&["Release"]).map(|()| objects::defaults(cache, &facts.without_defaults, ALL))
+                facts.need(&["Release"]).map(|()| doctor::defaults(cache, &facts.without_defaults, ALL))
             }
-            Self::Stages => facts.need(&["Release", "ReleaseBinding"]).map(|()| objects::stages(cache, ALL)),
-            Self::Limits => facts.need(&["ReferenceGrant"]).map(|()| objects::limits(cache, ALL)),
+            Self::Stages => facts.need(&["Release", "ReleaseBinding"]).map(|()| doctor::stages(cache, ALL)),
+            Self::Limits => facts.need(&["ReferenceGrant"]).map(|()| doctor::limits(cache, ALL)),
             Self::Signing => signing(facts),
             Self::Alerts => alerts(facts),
         };
@@ -156,30 +137,6 @@ impl Facts {
         });
         Ok(targets.map(|it| &it.meta.name).collect())
     }
-}
-
-pub(super) fn remedy(fix: &str, command: String, page: &str) -> Advice {
-    Advice { fix: fix.to_owned(), command, docs: format!("{DOCS}{page}") }
-}
-
-/// A remedy that needs a decision, so that its command shows the manual.
-pub(super) fn manual(fix: &str, page: &str) -> Advice {
-    remedy(fix, format!("{DOCS}{page}"), page)
-}
-
-/// Returns a finding if there are `objects`. `message` follows their number, and `advice` gets the first one.
-pub(super) fn about<'a>(
-    objects: impl IntoIterator<Item = &'a ObjectName>,
-    noun: &str,
-    message: &str,
-    advice: impl FnOnce(&ObjectName) -> Advice,
-) -> Option<Finding> {
-    let objects: Vec<_> = objects.into_iter().collect();
-    Some(Finding {
-        advice: advice(objects.first()?),
-        message: format!("{} {message}", counted(objects.len(), noun)),
-        objects: objects.iter().map(ToString::to_string).collect(),
-    })
 }
 
 fn controller(facts: &Facts) -> Found {
@@ -335,7 +292,7 @@ fn signing(facts: &Facts) -> Found {
     {
         return Err(format!("Registry {} is in another namespace", target.registry));
     }
-    if let Some(unsigned) = objects::signing(cache, ALL) {
+    if let Some(unsigned) = doctor::signing(cache, ALL) {
         return Ok(Some(unsigned));
     }
     let trusting = facts.reporting(|it| it.trust == Trust::Everything)?;

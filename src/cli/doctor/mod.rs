@@ -1,7 +1,6 @@
 //! `solar-controller doctor`: what stands between an installation and production.
 
 mod checks;
-pub(super) mod objects;
 mod read;
 
 use std::fmt::Write as _;
@@ -9,10 +8,11 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum as _};
 use serde::Serialize;
+use solar_command::doctor::Finding;
 use solar_command::terminal::{Color, Output, Terminal, counted};
 use solar_explain::escape;
 
-use self::checks::{Check, Finding, Verdict};
+use self::checks::{Check, Verdict};
 use crate::adapters::clock::Clock;
 use crate::cli::as_typed;
 use crate::cli::connection::{self, ConnectArgs};

@@ -2,9 +2,12 @@
 
 use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::time::Duration;
 
-use clap::{ArgGroup, Args, ValueEnum};
+use clap::{ArgGroup, Args};
 use solar_core::hostname::Hostname;
+use solar_plan::{Finding, Format, Rendering, Request};
+use solar_transfer::Threads;
 
 use crate::cli::build::{self, FolderArgs};
 use crate::cli::connection::ConnectArgs;
@@ -80,43 +83,36 @@ pub struct RenderArgs {
     pub registries: RegistryArgs,
 }
 
-/// The format of a plan.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub enum Format {
-    /// Text for people
-    #[default]
-    Text,
-    /// JSON for scripts
-    Json,
-    /// A comment for a pull request
-    Markdown,
-}
-
-/// What a pipeline may want to stop at.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub enum Finding {
-    /// Any workload changes, or may change
-    Change,
-    /// A workload is uninstalled
-    Uninstall,
-    /// A Target holds a Release instead of delivering it, or a Target that is not suspended gets no new chart
-    Hold,
-    /// A running workload changes at once, although its Release has stages
-    Bypass,
-    /// Something may change that the plan cannot show
-    Doubt,
-    /// A change may lose data or fail, as with an immutable field, or some Targets are not rendered. Needs --render
-    Danger,
-    /// Objects change in later stages but not in the first, or the first stage is not rendered. Needs --render
-    Canary,
-    /// Never exit with 1, so that only errors fail the plan
-    Error,
+impl RenderArgs {
+    /// Returns `None` without `--render`.
+    pub(in crate::cli) fn options(&self, timeout: Duration) -> Option<Rendering<'_>> {
+        self.render.then(|| Rendering {
+            sample: self.sample,
+            kube_version: self.kube_version.as_deref(),
+            api_versions: &self.api_versions,
+            plain_http: self.plain_http,
+            timeout,
+            open_registries: Box::new(|| self.registries.open(Threads::One)),
+        })
+    }
 }
 
 impl PlanArgs {
-    /// Returns whether the earlier state comes from files.
-    pub(super) fn is_offline(&self) -> bool {
-        self.from_git.is_some() || !self.from.is_empty()
+    pub(super) fn request(&self) -> Request<'_> {
+        Request {
+            files: &self.files,
+            recursive: self.recursive,
+            namespace: self.namespace.as_deref(),
+            from: &self.from,
+            from_git: self.from_git.as_deref(),
+            targets: &self.targets,
+            server_side: self.server_side,
+            output: self.output,
+            fail_on: &self.fail_on,
+            push: self.push.as_ref(),
+            rendering: self.rendering.options(self.folders.timeout),
+            folders: self.folders.builder(),
+        }
     }
 
     /// Refuses a finding that could never be found, because a pipeline would rely on it.

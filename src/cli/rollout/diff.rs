@@ -8,15 +8,16 @@ use solar_command::diff::{self, Difference, differences};
 use solar_command::rollout::{Subject, compared, stored};
 use solar_command::terminal::{Output, Terminal, warning};
 use solar_explain::escape;
+use solar_plan::render;
 
 use super::as_json;
-use crate::cli::plan::{RenderArgs, render};
+use crate::cli::plan::RenderArgs;
 
 /// Returns the output, and why objects could not be rendered.
 pub(super) async fn text(
     subject: &Subject<'_>,
     [from, to]: [Option<&str>; 2],
-    rendering: (&RenderArgs, Duration),
+    (args, timeout): (&RenderArgs, Duration),
     output: Output,
     now: Timestamp,
 ) -> Result<(String, Vec<String>), String> {
@@ -28,7 +29,7 @@ pub(super) async fn text(
     let [before, after] = [&old, &new].map(|it| diff::of_revision(&name.namespace, it));
     let mut diff = differences(Some(&before), &after);
     let (mut review, mut errors) = (None, Vec::new());
-    if rendering.0.render {
+    if let Some(rendering) = &args.options(timeout) {
         let (found, doubt) =
             render::of_revisions(rendering, subject.client, (name, &subject.release), [&old, &new], now)
                 .await?;

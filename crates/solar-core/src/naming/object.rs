@@ -4,7 +4,8 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
+use kube::Resource;
 
 /// The longest name of an object.
 const MAX_NAME: usize = 253;
@@ -243,4 +244,16 @@ pub(crate) fn creation_time(meta: &ObjectMeta) -> i64 {
 /// Returns the value of the annotation `name`.
 pub(crate) fn annotation(meta: &ObjectMeta, name: &str) -> Option<Box<str>> {
     meta.annotations.as_ref()?.get(name).map(|value| value.as_str().into())
+}
+
+/// Returns a controller ownerReference to the `K` with this name and uid.
+pub fn controlled_by<K: Resource<DynamicType = ()>>(owner: &ObjectName, uid: &str) -> OwnerReference {
+    OwnerReference {
+        api_version: K::api_version(&()).into_owned(),
+        kind: K::kind(&()).into_owned(),
+        name: owner.name.to_string(),
+        uid: uid.to_owned(),
+        controller: Some(true),
+        block_owner_deletion: Some(true),
+    }
 }

@@ -42,6 +42,21 @@ pub struct TargetOptions {
     pub watched: Option<Vec<Arc<str>>>,
 }
 
+impl TargetOptions {
+    /// Returns the options of a controller without flags. [`Default`] has no delays instead.
+    pub fn standard() -> Self {
+        Self {
+            strict: false,
+            stale_grace: Duration::from_secs(3_600),
+            keep_bootstraps: 3,
+            removal_delay: Duration::from_secs(120),
+            restore_lasts: Duration::from_hours(24),
+            max_uninstalls: None,
+            watched: None,
+        }
+    }
+}
+
 /// The last answer of a RenderArtifact to the request to bind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BindAnswer {

@@ -8,11 +8,11 @@ use solar_explain::escape;
 
 use super::edits::Edits;
 use super::elsewhere::referred;
-use crate::cli::plan::Finding;
-use crate::cli::plan::folders::name_of;
-use crate::cli::plan::manifests::Manifest;
-use crate::cli::plan::report::Report;
-use crate::cli::plan::world::Outcome;
+use crate::Finding;
+use crate::folders::name_of;
+use crate::manifests::Manifest;
+use crate::report::Report;
+use crate::world::Outcome;
 
 /// Adds a doubt for each of the `edits` that may change more than the earlier and the new outcome show. `all` are the new
 /// manifests.

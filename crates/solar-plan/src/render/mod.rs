@@ -5,24 +5,23 @@ mod residents;
 mod revisions;
 
 use std::cell::OnceCell;
-use std::time::Duration;
 
+use solar_command::interruption::interruptible;
 use solar_command::terminal::{Color, Terminal};
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
 use solar_review::{Job, Options, Review, Stage};
-use solar_transfer::{Progress, Threads};
+use solar_transfer::Progress;
 
 pub(super) use self::charts::{Access, Built};
 use self::residents::Residents;
-pub(in crate::cli) use self::revisions::of_revisions;
-use super::RenderArgs;
+pub use self::revisions::of_revisions;
+use super::Rendering;
 use super::changes::{Action, Groups};
 use super::workloads::Workload;
 use super::world::Outcome;
-use crate::cli::build::interruptible;
 
 /// Returns a job for each workload in `groups` whose objects may change.
 pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Job> {
@@ -59,24 +58,23 @@ pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Jo
 }
 
 /// Fetches the charts of `jobs`, and compares their objects.
-pub(super) fn review(
-    args: &RenderArgs,
-    timeout: Duration,
-    jobs: &[Job],
-    access: &Access<'_>,
-) -> Result<Review, String> {
+pub(super) fn review(rendering: &Rendering<'_>, jobs: &[Job], access: &Access<'_>) -> Result<Review, String> {
     let reviewed = interruptible(|cancel| {
-        let registries = args.registries.open(Threads::One).map_err(|why| vec![why])?;
+        let registries = (rendering.open_registries)().map_err(|why| vec![why])?;
         let line = OnceCell::new();
         let options = Options {
-            helm: Helm { kube_version: args.kube_version.as_deref(), timeout, timeout_flag: "--timeout" },
-            api_versions: &args.api_versions,
-            sample: args.sample.get(),
+            helm: Helm {
+                kube_version: rendering.kube_version,
+                timeout: rendering.timeout,
+                timeout_flag: "--timeout",
+            },
+            api_versions: rendering.api_versions,
+            sample: rendering.sample.get(),
             progress: &|done, all| line.get_or_init(|| Progress::counting("Rendering", all)).count(done),
         };
         let reviewed = solar_review::review(
             jobs,
-            async |addresses| charts::fetch(&registries, access, args.plain_http, addresses).await,
+            async |addresses| charts::fetch(&registries, access, rendering.plain_http, addresses).await,
             &options,
         );
         let reviewed = registries.runtime.block_on(cancel.run_until_cancelled(reviewed));
@@ -87,7 +85,7 @@ pub(super) fn review(
 }
 
 /// Returns the groups of `review` for a terminal, with an empty line after each.
-pub(in crate::cli) fn lines(review: &Review, terminal: Terminal) -> Vec<String> {
+pub fn lines(review: &Review, terminal: Terminal) -> Vec<String> {
     let paint = |Line { tone, text }| match tone {
         Tone::Bad => terminal.paint(Color::Bad, &text),
         Tone::Good => terminal.paint(Color::Good, &text),
@@ -102,6 +100,6 @@ pub(in crate::cli) fn lines(review: &Review, terminal: Terminal) -> Vec<String> 
 }
 
 /// Repeats the `dangers`, which could get lost among many objects.
-pub(in crate::cli) fn danger_lines(dangers: &[String], terminal: Terminal) -> impl Iterator<Item = String> {
+pub fn danger_lines(dangers: &[String], terminal: Terminal) -> impl Iterator<Item = String> {
     dangers.iter().map(move |it| terminal.paint(Color::Bad, &escape::line(&format!("!!! DANGER: {it}"))))
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use solar_core::object::ObjectName;
 
-use crate::cli::plan::manifests::Manifest;
+use crate::manifests::Manifest;
 
 /// The annotations with which `build` names a commit. They change no workload.
 const SOURCE_ANNOTATIONS: &str = "solar.opendefense.cloud/source-";

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use solar_build::{Commit, Object, Outcome, Sources};
 use tokio_util::sync::CancellationToken;
 
-use crate::cli::build::Place;
-use crate::cli::plan::PlanArgs;
+use crate::{Place, Request};
 
 /// If the earlier commit cannot be built, this many of its ancestors are tried.
 const MAX_PARENTS: usize = 5;
@@ -26,17 +25,17 @@ fn is_standard_input(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-fn build(args: &PlanArgs, paths: &[PathBuf], place: Place<'_>, cancel: &CancellationToken) -> Outcome {
-    let sources = match Sources::list(paths, args.recursive) {
+fn build(request: &Request<'_>, paths: &[PathBuf], place: Place<'_>, cancel: &CancellationToken) -> Outcome {
+    let sources = match Sources::list(paths, request.recursive) {
         Ok(sources) => sources,
         Err(why) => return Outcome { objects: Err(vec![why]), warnings: Vec::new(), root: None },
     };
-    let mut outcome = args.folders.build(
+    let mut outcome = request.folders.build(
         &sources,
-        Place { namespace: args.namespace.as_deref(), may_be_empty: true, ..place },
+        Place { namespace: request.namespace, may_be_empty: true, ..place },
         cancel,
     );
-    if let (Ok(objects), Some(prefix)) = (&mut outcome.objects, &args.push) {
+    if let (Ok(objects), Some(prefix)) = (&mut outcome.objects, request.push) {
         for object in objects {
             object.set_prefix(&format!("oci://{prefix}"));
         }
@@ -45,32 +44,32 @@ fn build(args: &PlanArgs, paths: &[PathBuf], place: Place<'_>, cancel: &Cancella
 }
 
 impl States {
-    pub fn read(args: &PlanArgs, cancel: &CancellationToken) -> Result<Self, Vec<String>> {
-        let all = || args.files.iter().chain(&args.from).chain(&args.targets);
+    pub fn read(request: &Request<'_>, cancel: &CancellationToken) -> Result<Self, Vec<String>> {
+        let all = || request.files.iter().chain(request.from).chain(request.targets);
         if all().filter(|it| is_standard_input(it)).count() > 1 {
             return Err(vec!["standard input can only be read once".to_owned()]);
         }
         let mut live = Vec::new();
-        for path in &args.targets {
+        for path in request.targets {
             let objects = Sources::list(std::slice::from_ref(path), false).and_then(|it| it.all_objects());
             live.extend(objects.map_err(|why| vec![format!("--targets: {why}")])?);
         }
-        let Earlier { outcome: mut old, mut warnings, mut doubts } = match &args.from_git {
-            Some(revision) => of_commit(args, revision, cancel)?,
-            None => Earlier { outcome: of_files(args, cancel)?, warnings: Vec::new(), doubts: Vec::new() },
+        let Earlier { outcome: mut old, mut warnings, mut doubts } = match request.from_git {
+            Some(revision) => of_commit(request, revision, cancel)?,
+            None => Earlier { outcome: of_files(request, cancel)?, warnings: Vec::new(), doubts: Vec::new() },
         };
         let paths: Vec<_> =
-            args.files.iter().filter(|it| args.from_git.is_none() || it.exists()).cloned().collect();
-        let outcome = build(args, &paths, Place::default(), cancel);
+            request.files.iter().filter(|it| request.from_git.is_none() || it.exists()).cloned().collect();
+        let outcome = build(request, &paths, Place::default(), cancel);
         // Warnings that the earlier state has, too, are not about this change.
         warnings.extend(outcome.warnings.into_iter().filter(|it| !old.warnings.contains(it)));
         let new = outcome.objects?;
 
         // The change may be the correction. A state that cannot be built was never applied.
-        if let (Err(errors), Some(revision)) = (&old.objects, &args.from_git) {
+        if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
             let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}"));
             let mut tried =
-                parents.map_while(|parent| Some((of_commit(args, &parent, cancel).ok()?, parent)));
+                parents.map_while(|parent| Some((of_commit(request, &parent, cancel).ok()?, parent)));
             if let Some((earlier, parent)) = tried.find(|(it, _)| it.outcome.objects.is_ok()) {
                 doubts = earlier.doubts;
                 doubts.push(format!(
@@ -95,24 +94,29 @@ struct Earlier {
     doubts: Vec<String>,
 }
 
-fn of_files(args: &PlanArgs, cancel: &CancellationToken) -> Result<Outcome, Vec<String>> {
-    if let Some(missing) = args.from.iter().find(|it| !it.exists() && !is_standard_input(it)) {
+fn of_files(request: &Request<'_>, cancel: &CancellationToken) -> Result<Outcome, Vec<String>> {
+    if let Some(missing) = request.from.iter().find(|it| !it.exists() && !is_standard_input(it)) {
         return Err(vec![format!("--from: {} does not exist", missing.display())]);
     }
     // The earlier state is trusted, and may be a copy outside any checkout, so it has no root.
-    Ok(build(args, &args.from, Place { root: Some(Path::new("/")), ..Place::default() }, cancel))
+    Ok(build(request, request.from, Place { root: Some(Path::new("/")), ..Place::default() }, cancel))
 }
 
 /// Builds the paths of `-f` as they were at `revision`.
-fn of_commit(args: &PlanArgs, revision: &str, cancel: &CancellationToken) -> Result<Earlier, Vec<String>> {
+fn of_commit(
+    request: &Request<'_>,
+    revision: &str,
+    cancel: &CancellationToken,
+) -> Result<Earlier, Vec<String>> {
     let (mut warnings, mut doubts) = (Vec::new(), Vec::new());
     let failed = |why: String| vec![format!("--from-git: {why}")];
-    if args.files.iter().any(|it| is_standard_input(it)) {
+    if request.files.iter().any(|it| is_standard_input(it)) {
         return Err(failed(
             "standard input has no earlier state: name files with -f, or use --from".to_owned(),
         ));
     }
-    let commit = Commit::copy(revision, &args.files[0], args.folders.timeout, cancel).map_err(failed)?;
+    let commit =
+        Commit::copy(revision, &request.files[0], request.folders.timeout, cancel).map_err(failed)?;
     if commit.is_ahead {
         warnings.push(format!(
             "{revision} has commits that this checkout lacks, and the plan shows them as undone: merge it first, or compare \
@@ -120,7 +124,7 @@ fn of_commit(args: &PlanArgs, revision: &str, cancel: &CancellationToken) -> Res
         ));
     }
     let mut earlier = Vec::new();
-    for path in &args.files {
+    for path in request.files {
         let copy = commit
             .place_of(path)
             .ok_or_else(|| failed(format!("{} lies in another checkout", path.display())))?;
@@ -130,7 +134,7 @@ fn of_commit(args: &PlanArgs, revision: &str, cancel: &CancellationToken) -> Res
         earlier.extend(copy.exists().then_some(copy));
     }
     let place = Place { root: Some(commit.top()), commit: Some(&commit), ..Place::default() };
-    let Outcome { objects, warnings: of_build, root } = build(args, &earlier, place, cancel);
+    let Outcome { objects, warnings: of_build, root } = build(request, &earlier, place, cancel);
     let shorten = |texts: Vec<String>| texts.iter().map(|it| commit.shorten(it)).collect::<Vec<_>>();
     let mut objects = objects.map_err(shorten);
     objects.iter_mut().flatten().for_each(|it| it.file = commit.shorten(&it.file));

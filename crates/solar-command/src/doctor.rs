@@ -1,20 +1,70 @@
-//! The checks that only look at Releases, ReferenceGrants and Registries. `plan` runs them for the objects that it changes.
+//! The checks of `doctor` that only look at Releases, ReferenceGrants and Registries. `plan` runs them for the objects that it changes.
 
+use serde::Serialize;
 use serde_json::json;
 use solar_core::cache::Cache;
 use solar_core::identity::FLUX_NAMESPACE;
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
+use solar_explain::advice::{Advice, DOCS};
 use solar_explain::escape::word;
 
-use super::checks::{Finding, about, manual, remedy};
+use crate::terminal::counted;
+
+/// The most objects that a text names for one check.
+const NAMED: usize = 5;
+
+/// What a check has found.
+#[derive(Debug, Serialize)]
+pub struct Finding {
+    /// What is wrong.
+    pub message: String,
+    /// The objects that it concerns. The command of the advice is for the first.
+    pub objects: Vec<String>,
+    /// How to correct it.
+    pub advice: Advice,
+}
+
+impl Finding {
+    /// Returns the first of its objects, and how many more there are.
+    pub fn named(&self) -> String {
+        let (named, others) = self.objects.split_at(self.objects.len().min(NAMED));
+        let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        named.join(", ") + &more
+    }
+}
+
+/// Returns advice with a `command`, and a link to a `page` of the manual.
+pub fn remedy(fix: &str, command: String, page: &str) -> Advice {
+    Advice { fix: fix.to_owned(), command, docs: format!("{DOCS}{page}") }
+}
+
+/// A remedy that needs a decision, so that its command shows the manual.
+pub fn manual(fix: &str, page: &str) -> Advice {
+    remedy(fix, format!("{DOCS}{page}"), page)
+}
+
+/// Returns a finding if there are `objects`. `message` follows their number, and `advice` gets the first one.
+pub fn about<'a>(
+    objects: impl IntoIterator<Item = &'a ObjectName>,
+    noun: &str,
+    message: &str,
+    advice: impl FnOnce(&ObjectName) -> Advice,
+) -> Option<Finding> {
+    let objects: Vec<_> = objects.into_iter().collect();
+    Some(Finding {
+        advice: advice(objects.first()?),
+        message: format!("{} {message}", counted(objects.len(), noun)),
+        objects: objects.iter().map(ToString::to_string).collect(),
+    })
+}
 
 /// Selects the objects to check, by kind and name.
-pub(in crate::cli) type Scope<'a> = &'a dyn Fn(&str, &ObjectName) -> bool;
+pub type Scope<'a> = &'a dyn Fn(&str, &ObjectName) -> bool;
 
 /// Returns one sentence for each finding about the objects in `scope`. `without_defaults` are the Releases that lack that field.
 /// `with_stages` are the Releases that have stages, although `cache` may not show them.
-pub(in crate::cli) fn sentences(
+pub fn sentences(
     cache: &Cache,
     without_defaults: &[ObjectName],
     with_stages: &[ObjectName],
@@ -30,7 +80,8 @@ pub(in crate::cli) fn sentences(
     found.into_iter().flatten().map(sentence).collect()
 }
 
-pub(super) fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) -> Option<Finding> {
+/// Reports the Releases in `without`, which lack `spec.defaults`.
+pub fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) -> Option<Finding> {
     let releases = without.iter().filter(|it| scope("Release", it));
     let message = "without `defaults: Safe`, so a wrong label can uninstall the workload everywhere";
     about(releases, "Release", message, |first| {
@@ -52,7 +103,8 @@ pub(super) fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) 
     })
 }
 
-pub(super) fn stages(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+/// Finds Releases with several Targets and no stages.
+pub fn stages(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
     let releases = cache.releases.iter().filter(|release| {
         let (name, has_stages) =
             (&release.meta.name, release.rollout.as_ref().is_some_and(|it| !it.lacks_stages()));
@@ -70,7 +122,8 @@ pub(super) fn stages(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
     })
 }
 
-pub(super) fn limits(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+/// Finds ReferenceGrants that let a team bind to Targets without limits.
+pub fn limits(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
     let grants = cache.grants.iter().filter(|grant| {
         grant.limits.is_none()
             && grant.from.iter().any(|from| grant.allows("ReleaseBinding", &from.namespace, "Target"))
@@ -85,7 +138,8 @@ pub(super) fn limits(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
     })
 }
 
-pub(super) fn signing(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+/// Finds render registries without a signing key.
+pub fn signing(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
     let unsigned = cache.registries.iter().filter(|registry| {
         let name = &registry.meta.name;
         registry.signing.is_none()

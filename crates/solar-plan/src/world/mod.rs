@@ -12,6 +12,7 @@ use kube::Client;
 use serde_json::Value;
 use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_api::{self as api, JsonObject};
+use solar_command::doctor;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::packed::Packed;
@@ -30,8 +31,6 @@ use solar_fleet::{Raw, Source};
 use super::apply::{Applied, apply};
 use super::manifests::{EDITABLE, Manifest};
 use super::workloads::{Charts, Workload, Workloads};
-use crate::actors::profile::binding;
-use crate::cli::doctor;
 
 /// The kinds that say which version a range stands for. Without them, a plan has doubts.
 const FOR_VERSIONS: [&str; 2] = ["Component", "ReleaseRevision"];
@@ -294,8 +293,7 @@ impl World {
                 cache.insert(CachedProfile { status: Packed::of(&status), ..profile });
             }
         }
-        let options =
-            TargetOptions { removal_delay: Duration::ZERO, ..crate::actors::app::Options::default().target };
+        let options = TargetOptions { removal_delay: Duration::ZERO, ..TargetOptions::standard() };
         let (mut targets, mut workloads, none) = (BTreeMap::new(), Workloads::default(), JsonObject::new());
         let all: Vec<_> = cache.targets.iter().filter(|it| !it.meta.terminating).cloned().collect();
         for name in all.iter().map(|it| &it.meta.name) {
@@ -382,9 +380,7 @@ impl World {
         let staged =
             changed.iter().filter(|it| it.kind == "Release" && !it.object["spec"]["rollout"].is_null());
         let staged: Vec<_> = staged.map(|it| it.name.clone()).collect();
-        doctor::objects::sentences(&self.snapshot.cache, &plain, &staged, &|kind, name| {
-            names.contains(&(kind, name))
-        })
+        doctor::sentences(&self.snapshot.cache, &plain, &staged, &|kind, name| names.contains(&(kind, name)))
     }
 
     /// Returns a sentence for each grant whose limits protect less than they seem to.
@@ -456,7 +452,7 @@ fn recall_former_targets(cache: &mut Cache) {
 fn bind(cache: &mut Cache, target: &ObjectName, step: BindingStep, now: Timestamp) {
     match step {
         BindingStep::Create { profile, name, release } => {
-            let binding = binding(&profile, name, target, &release);
+            let binding = profile::binding(&profile, name, target, &release);
             cache.insert(CachedReleaseBinding { created: now.as_second(), ..(&binding).into() });
         }
         BindingStep::Correct { binding, release, .. } => {

@@ -17,7 +17,7 @@ use url::Url;
 
 /// The charts that this run has built, by their versions, which name their contents.
 #[derive(Default)]
-pub(in crate::cli::plan) struct Built(BTreeMap<String, Arc<Package>>);
+pub(crate) struct Built(BTreeMap<String, Arc<Package>>);
 
 impl Built {
     pub fn of<'a>(objects: impl IntoIterator<Item = &'a Object>) -> Self {
@@ -27,7 +27,7 @@ impl Built {
 }
 
 /// How charts are reached.
-pub(in crate::cli::plan) struct Access<'a> {
+pub(crate) struct Access<'a> {
     pub built: &'a Built,
     /// The hosts without TLS according to the earlier state. Only these get credentials without TLS, because anyone may
     /// have written the change.

@@ -10,7 +10,7 @@ pub(super) fn check(old: &[Object], new: &[Object], namespace: &str) -> Result<O
     use serde_json::json;
     use solar_build::{check, input};
 
-    use crate::cli::plan::folders::name_of;
+    use crate::folders::name_of;
 
     let key = |object: &Object| {
         Some((check::own_kind(&object.value).ok()??.to_owned(), name_of(object, namespace)))

@@ -15,7 +15,7 @@ use super::{Installed, Manifest, Outcome, World};
 impl World {
     /// Returns a world with the objects of `manifests`, and what its Targets install. Later outcomes start from that.
     /// Also returns a doubt for each faulty manifest, which the change may correct.
-    pub(in crate::cli::plan) fn assume(
+    pub(crate) fn assume(
         manifests: &[Manifest],
         looks_up: bool,
         then: Timestamp,
@@ -50,7 +50,7 @@ impl World {
     }
 
     /// Deletes an object, and what it owns.
-    pub(in crate::cli::plan) fn delete(&mut self, kind: &str, name: &ObjectName) {
+    pub(crate) fn delete(&mut self, kind: &str, name: &ObjectName) {
         solar_fleet::forget(&mut self.snapshot, kind, name);
         match kind {
             "Release" => {

@@ -8,9 +8,10 @@ use solar_review::markdown::{self, Block};
 use solar_review::{Review, text};
 
 use super::changes::{Action, Change, Groups};
-use super::{Finding, Format, Plan, PlanArgs, print, render};
+use super::{Finding, Format, Plan, Request, print, render};
 
-pub(super) const NO_DELETIONS: &str =
+/// The note for each plan against a cluster.
+pub const NO_DELETIONS: &str =
     "against a cluster, `plan` does not see deleted files. Compare with a commit to see them: --from-git";
 
 /// All that a plan has found.
@@ -29,13 +30,13 @@ pub(super) struct Report {
 }
 
 /// Returns the comment for a plan that could not be made.
-pub(super) fn failure_as_markdown(message: &str) -> String {
+pub fn failure_as_markdown(message: &str) -> String {
     let lines: Vec<_> = format!("error: {message}").lines().map(str::to_owned).collect();
     markdown::comment("Plan: failed, so nothing is known about this change", [&lines, &[]], &[])
 }
 
 /// Says why the exit code is 1.
-pub(super) fn failed_on(findings: &[Finding]) -> String {
+pub fn failed_on(findings: &[Finding]) -> String {
     let names: Vec<_> =
         findings.iter().filter_map(|it| Some(it.to_possible_value()?.get_name().to_owned())).collect();
     format!("This plan fails because of --fail-on {}.", names.join(","))
@@ -52,7 +53,7 @@ fn finding_of(change: &Change) -> Option<Finding> {
 }
 
 impl Report {
-    pub fn finish(mut self, args: &PlanArgs) -> Plan {
+    pub fn finish(mut self, request: &Request<'_>) -> Plan {
         let (mut errors, mut dangers, mut canaries) = (Vec::new(), Vec::new(), Vec::new());
         if let Some(review) = &self.review {
             (errors, dangers, canaries) = (review.errors(), review.dangers(), review.idle_canaries());
@@ -71,14 +72,14 @@ impl Report {
             Finding::Canary => self.review.as_ref().is_some_and(Review::may_have_idle_canary),
             Finding::Error => false,
         };
-        let failed_on: Vec<_> = args.fail_on.iter().filter(is_found).copied().collect();
+        let failed_on: Vec<_> = request.fail_on.iter().filter(is_found).copied().collect();
         let warnings = [&self.warnings[..], &canaries, &self.doubts].concat();
         let notes = self.notes.iter().map(|it| escape::line(it)).collect();
         let plan = Plan { text: String::new(), has_changes, failed_on, warnings, notes, errors };
-        let text = match args.output {
+        let text = match request.output {
             Format::Text => self.text(&dangers),
-            Format::Json => self.json(&plan, args),
-            Format::Markdown => self.markdown(&plan, &dangers, args),
+            Format::Json => self.json(&plan, request),
+            Format::Markdown => self.markdown(&plan, &dangers, request),
         };
         Plan { text, ..plan }
     }
@@ -100,18 +101,18 @@ impl Report {
         lines.join("\n")
     }
 
-    fn json(&self, plan: &Plan, args: &PlanArgs) -> String {
+    fn json(&self, plan: &Plan, request: &Request<'_>) -> String {
         let mut fields = print::json(&self.groups, &self.doubts);
         if let Some(review) = &self.review {
             (fields["rendered"], fields["errors"]) = (json!(review.groups), json!(plan.errors));
         }
-        if self.review.is_some() || args.is_offline() {
+        if self.review.is_some() || request.is_offline() {
             fields["warnings"] = json!(plan.warnings);
         }
         escape::lines(&format!("{fields:#}"))
     }
 
-    fn markdown(&self, plan: &Plan, dangers: &[String], args: &PlanArgs) -> String {
+    fn markdown(&self, plan: &Plan, dangers: &[String], request: &Request<'_>) -> String {
         let counts = [(plan.errors.len(), "error"), (dangers.len(), "dangerous change")];
         let counts =
             counts.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun));
@@ -124,7 +125,7 @@ impl Report {
         attention.extend(render::danger_lines(dangers, Terminal::default()));
         attention.extend(plan.warnings.iter().map(|it| format!("warning: {it}")));
         attention.extend(plan.notes.iter().map(|it| format!("note: {it}")));
-        attention.extend((!args.is_offline()).then(|| format!("note: {NO_DELETIONS}")));
+        attention.extend((!request.is_offline()).then(|| format!("note: {NO_DELETIONS}")));
 
         let [mut short, long] = [false, true].map(|it| print::lines(&self.groups, it, Terminal::default()));
         let settings = (long != short).then(|| Block { title: "Settings".to_owned(), lines: long });

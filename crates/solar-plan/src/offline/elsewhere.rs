@@ -7,9 +7,9 @@ use solar_build::Object;
 use solar_core::object::ObjectName;
 
 use super::edits::{Key, key};
-use crate::cli::plan::manifests::{self, Manifest};
-use crate::cli::plan::workloads::UNKNOWN_HOST;
-use crate::cli::plan::world::Mistake;
+use crate::manifests::{self, Manifest};
+use crate::workloads::UNKNOWN_HOST;
+use crate::world::Mistake;
 
 /// The objects of `--targets` for each state.
 pub(super) struct Live {

@@ -21,7 +21,7 @@ use solar_fleet::{Raw, Source};
 
 use super::apply::apply;
 use super::manifests::Manifest;
-use super::{Format, Plan, PlanArgs};
+use super::{Format, Plan, Request};
 
 /// The most Targets that a line names.
 const MAX_NAMED: usize = 5;
@@ -39,13 +39,13 @@ struct Change {
 /// Compares the manifests with the stored objects. `unlisted` says what the user may not read, and `warnings` are
 /// those so far.
 pub(super) async fn show(
-    args: &PlanArgs,
+    request: &Request<'_>,
     client: &Client,
     manifests: &[Manifest],
     (unlisted, mut warnings): (&str, Vec<String>),
     now: Timestamp,
 ) -> Result<Plan, String> {
-    if args.rendering.render || !args.fail_on.is_empty() || args.output == Format::Markdown {
+    if request.rendering.is_some() || !request.fail_on.is_empty() || request.output == Format::Markdown {
         return Err(format!(
             "--render, --fail-on and markdown need the Targets, but this account {unlisted}. Use --from-git, which needs no \
              cluster"
@@ -74,7 +74,7 @@ pub(super) async fn show(
                 return Err(format!("{unlisted}. Nor in namespace {namespace}: {}", gap.describe(kind)));
             }
             let before = stored.get(&(*kind, name.clone()));
-            let after = apply(manifest, before, args.server_side, now).object;
+            let after = apply(manifest, before, request.server_side, now).object;
             let [before, after] =
                 [before, Some(&after)].map(|it| it.map(|it| settings(kind, name, it)).transpose());
             let after = after.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.unwrap_or_default();
@@ -89,7 +89,7 @@ pub(super) async fn show(
         "this plan only compares your own objects. It does not see the Targets, their other Releases or the limits of your \
          ReferenceGrant, because it {unlisted}"
     );
-    let text = if args.output == Format::Json {
+    let text = if request.output == Format::Json {
         escape::lines(&format!("{:#}", json!({ "objects": changes, "doubts": [&doubt] })))
     } else if changes.is_empty() {
         "None of these objects would change.".to_owned()

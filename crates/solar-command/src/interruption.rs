@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-use crate::runtime::signals::Signals;
+use crate::signals::Signals;
 
 /// A signal never gets its default action back, so one listener lives as long as the process.
 struct Listener {
@@ -28,7 +28,7 @@ static LISTENER: LazyLock<std::io::Result<Listener>> = LazyLock::new(|| {
                 _ = counted.wait_for(|count| *count == 0) => {}
                 _ = signals.next() => {}
             }
-            crate::cli::warn("interrupted");
+            crate::terminal::warn("interrupted");
             std::process::exit(signal as i32)
         })
     })?;
@@ -37,7 +37,7 @@ static LISTENER: LazyLock<std::io::Result<Listener>> = LazyLock::new(|| {
 
 /// Runs `work` on another thread, and returns its result. A signal cancels the token, and ends the process as soon as
 /// `work` has returned. Later signals, and a second one, end it at once.
-pub(in crate::cli) fn interruptible<T: Send>(
+pub fn interruptible<T: Send>(
     work: impl FnOnce(&CancellationToken) -> Result<T, Vec<String>> + Send,
 ) -> Result<T, Vec<String>> {
     let run = || {

@@ -3,6 +3,7 @@
 use serde_json::Value;
 use solar_build::input::drop_nulls;
 use solar_build::{Object, check};
+use solar_command::terminal::warn;
 use solar_core::object::ObjectName;
 
 /// The kinds that users write, and that decide what a Target installs.
@@ -31,7 +32,7 @@ pub(super) fn of(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest>,
     let (all, manifests) = (objects.len(), pick(objects, namespace)?);
     if all > manifests.len() {
         let skipped = all - manifests.len();
-        crate::cli::warn(&format!("note: {skipped} of {all} objects are of other kinds, and are skipped"));
+        warn(&format!("note: {skipped} of {all} objects are of other kinds, and are skipped"));
     }
     Ok(manifests)
 }

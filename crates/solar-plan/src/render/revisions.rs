@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use kube::Client;
@@ -14,8 +13,8 @@ use solar_core::values::{self, PerCluster};
 use solar_review::{Job, Review, Setup, Side, Stage};
 
 use super::{Access, Built};
-use crate::cli::plan::world::World;
-use crate::cli::plan::{RenderArgs, workloads};
+use crate::world::World;
+use crate::{Rendering, workloads};
 
 /// One revision, and the setups that its Targets share.
 struct Revision<'a> {
@@ -52,8 +51,8 @@ impl<'a> Revision<'a> {
 }
 
 /// Compares the objects of two `revisions` of `release`. Also returns why the result may be incomplete.
-pub(in crate::cli) async fn of_revisions(
-    (args, timeout): (&RenderArgs, Duration),
+pub async fn of_revisions(
+    rendering: &Rendering<'_>,
     client: &Client,
     (name, release): (&ObjectName, &Release),
     revisions: [&ReleaseRevisionSpec; 2],
@@ -105,5 +104,5 @@ pub(in crate::cli) async fn of_revisions(
     });
     let trusted = world.as_ref().map(World::plain_hosts).unwrap_or_default();
     let access = Access { built: &Built::default(), plain: trusted.clone(), trusted };
-    Ok((super::review(args, timeout, &jobs, &access)?, doubt))
+    Ok((super::review(rendering, &jobs, &access)?, doubt))
 }

@@ -9,6 +9,7 @@ mod unknown;
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use solar_command::interruption::interruptible;
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
 
@@ -17,17 +18,16 @@ use self::states::States;
 use super::manifests::{self, Manifest};
 use super::report::Report;
 use super::world::{Mistake, Outcome, World};
-use super::{Finding, Plan, PlanArgs, as_one_error, changes, folders, render};
-use crate::cli::build::interruptible;
+use super::{Finding, Plan, Request, as_one_error, changes, folders, render};
 
 /// The namespace of objects that name none, as for kubectl without a context.
 const DEFAULT_NAMESPACE: &str = "default";
 
 /// Compares the files with their earlier state.
-pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
-    let namespace = args.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
+pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, String> {
+    let namespace = request.namespace.unwrap_or(DEFAULT_NAMESPACE);
     let States { old, new, live, warnings, doubts } =
-        interruptible(|cancel| States::read(args, cancel)).map_err(as_one_error)?;
+        interruptible(|cancel| States::read(request, cancel)).map_err(as_one_error)?;
     let [warnings, doubts] = [warnings, doubts].map(|all| all.iter().map(|it| escape::line(it)).collect());
     let mut report = Report { warnings, doubts, ..Report::default() };
     report.doubts.extend(admission::check(&old, &new, namespace).map_err(as_one_error)?);
@@ -52,14 +52,14 @@ pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
 
     // An older Release takes precedence over a rival.
     let then = now - SignedDuration::from_hours(1);
-    let (mut world, before, faults) = World::assume(&old, args.rendering.render, then);
+    let (mut world, before, faults) = World::assume(&old, request.rendering.is_some(), then);
     report.doubts.extend(faults);
     let weak_before = world.weak_grants();
     let known: BTreeSet<_> = old.iter().flat_map(|it| world.mistakes(it, &before)).collect();
 
     new.extend(assumed.manifests.iter().cloned());
     let edits = Edits::between(&old, &new);
-    let after = apply(&mut world, &edits, args.server_side, now, &mut report)?;
+    let after = apply(&mut world, &edits, request.server_side, now, &mut report)?;
 
     let mistakes = new.iter().flat_map(|it| world.mistakes(it, &after));
     let mistakes: Vec<_> = mistakes.filter(|it| !known.contains(it) && !assumed.may_explain(it)).collect();
@@ -72,13 +72,13 @@ pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
     report.groups = changes::between(&before, &after);
     report.doubts.extend(edits.with_other_chart.iter().filter_map(|it| world.doubt(it)));
     unknown::effects(&edits, [&before, &after], &new, &mut report);
-    if args.rendering.render {
+    if let Some(rendering) = &request.rendering {
         let access = render::Access { built: &built, trusted, plain: world.plain_hosts() };
         let jobs = render::jobs(&report.groups, &before, &after);
         drop((world, before, after));
-        report.review = Some(render::review(&args.rendering, args.folders.timeout, &jobs, &access)?);
+        report.review = Some(render::review(rendering, &jobs, &access)?);
     }
-    Ok(report.finish(args))
+    Ok(report.finish(request))
 }
 
 /// Makes the `edits` in `world`, and returns what the Targets install then.

@@ -8,17 +8,19 @@ use kube::{Client, ResourceExt as _};
 use solar_api::Release;
 use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION};
 use solar_build::{NO_PREFIX, Object, Sources};
+use solar_command::interruption::interruptible;
 use solar_core::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::{Raw, Source};
 
-use super::{PlanArgs, as_one_error};
-use crate::cli::build::{Place, interruptible};
+use super::{Place, Request, as_one_error};
 
 /// The objects for a plan.
 #[derive(Default)]
-pub(super) struct Prepared {
+pub struct Prepared {
+    /// The manifests, as `build` would print them.
     pub objects: Vec<Object>,
+    /// What may be a mistake.
     pub warnings: Vec<String>,
     /// Why workloads may change in a way that the plan does not show.
     pub doubts: Vec<String>,
@@ -63,13 +65,13 @@ pub(super) fn name_of(object: &Object, namespace: &str) -> ObjectName {
 
 /// Returns the objects as `build` would print them.
 pub(super) async fn build(
-    args: &PlanArgs,
+    request: &Request<'_>,
     sources: &Sources,
     client: &Client,
     namespace: &str,
 ) -> Result<Prepared, String> {
-    let place = Place { namespace: args.namespace.as_deref(), ..Place::default() };
-    let outcome = interruptible(|cancel| Ok(args.folders.build(sources, place, cancel)));
+    let place = Place { namespace: request.namespace, ..Place::default() };
+    let outcome = interruptible(|cancel| Ok(request.folders.build(sources, place, cancel)));
     let outcome = outcome.map_err(as_one_error)?;
     let (mut objects, root) = (outcome.objects.map_err(as_one_error)?, outcome.root.unwrap_or_default());
     let mut warnings: Vec<_> = outcome.warnings.iter().map(|it| escape::line(it)).collect();
@@ -90,7 +92,7 @@ pub(super) async fn build(
         let neighbour = || stored_built.iter().copied().find(|it| it.name.namespace == name.namespace);
         let known =
             stored.get(&name).and_then(|it| it.built.as_ref()).or_else(neighbour).map(|it| it.prefix.clone());
-        match args.push.as_ref().map(|prefix| format!("oci://{prefix}")).or(known) {
+        match request.push.map(|prefix| format!("oci://{prefix}")).or(known) {
             Some(prefix) => object.set_prefix(&prefix),
             None => lacks_prefix = true,
         }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use solar_core::object::ObjectName;
 use solar_review::{Resident, Stay};
 
-use crate::cli::plan::changes::{Action, Groups};
-use crate::cli::plan::workloads::Workload;
-use crate::cli::plan::world::{Outcome, TargetOutcome};
+use crate::changes::{Action, Groups};
+use crate::workloads::Workload;
+use crate::world::{Outcome, TargetOutcome};
 
 pub(super) struct Residents<'a> {
     before: &'a Outcome,
