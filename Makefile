@@ -111,6 +111,7 @@ chart: ## Copy the CRDs, the alerts and the dashboard into the Helm chart, and u
 
 # docker, podman, or crane, which needs no container engine.
 CONTAINER_TOOL ?= $(firstword $(foreach tool,docker podman,$(if $(shell command -v $(tool)),$(tool))) crane)
+image: export SOLAR_BUILD_COMMIT ?= $(shell git rev-parse HEAD 2>/dev/null)
 image: ## Build the image and push it: make image IMAGE=registry.example.com/platform/solar-controller:0.1.0
 	@case '$(IMAGE)' in *[.:]*/* | localhost/*) ;; *) \
 		echo 'Set IMAGE to a name in your registry, such as registry.example.com/platform/solar-controller:0.1.0' >&2; exit 2 ;; esac
@@ -119,7 +120,7 @@ ifeq ($(CONTAINER_TOOL),crane)
 	$(CARGO) build --profile dist --locked --package solar-controller --no-default-features --features otlp
 	deploy/image.sh '$(or $(CARGO_TARGET_DIR),target)/dist/solar-controller' '$(IMAGE)'
 else
-	$(CONTAINER_TOOL) build --file deploy/Dockerfile --tag '$(IMAGE)' .
+	$(CONTAINER_TOOL) build --file deploy/Dockerfile --build-arg SOLAR_BUILD_COMMIT=$(SOLAR_BUILD_COMMIT) --tag '$(IMAGE)' .
 	$(CONTAINER_TOOL) push '$(IMAGE)'
 endif
 

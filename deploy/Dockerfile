@@ -2,6 +2,8 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
+# The commit for `--version`.
+ARG SOLAR_BUILD_COMMIT
 RUN cargo build --profile dist --locked --package solar-controller --no-default-features --features otlp
 
 # No shell and no package manager; user 65532.

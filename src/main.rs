@@ -13,6 +13,9 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 #[cfg(unix)]
 const OPEN_FILES: u64 = 65_536;
 
+/// The commit for `--version`. Only this file reads it: with a build script, each commit would recompile the library.
+const COMMIT: Option<&str> = option_env!("SOLAR_BUILD_COMMIT");
+
 fn main() -> ExitCode {
     // A huge page stays resident as long as any object in it is in use, which doubles the memory of an idle controller.
     // The call fails on kernels without huge pages, which is harmless.
@@ -20,7 +23,7 @@ fn main() -> ExitCode {
     let _ = rustix::thread::disable_transparent_huge_pages(true);
     #[cfg(unix)]
     raise_open_files();
-    solar_controller::cli::run(solar_controller::cli::parse())
+    solar_controller::cli::run(solar_controller::cli::parse(COMMIT))
 }
 
 /// Raises the soft limit for open files as far as the hard limit allows. On many machines it is only 1,024.

@@ -47,6 +47,7 @@ jobs:
         with:
           context: .
           file: deploy/Dockerfile
+          build-args: SOLAR_BUILD_COMMIT=${{ github.sha }}
           platforms: ${{ matrix.platform }}
           outputs: type=image,name=${{ needs.names.outputs.image }},push-by-digest=true,name-canonical=true,push=true
           provenance: mode=max
@@ -72,6 +73,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: cargo build --profile dist --locked --package solar-controller --features otlp
+        env: { SOLAR_BUILD_COMMIT: "${{ github.sha }}" }
       - name: Pack the program
         env: { TARGET: "${{ matrix.target }}" }
         run: |

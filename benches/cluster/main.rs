@@ -2,7 +2,7 @@
 //! and with kube-apiserver and distribution 3. Measures the time until all Targets are ready, compared with a
 //! simple client that makes the necessary writes; then the same for one changed Release; then one changed Registry, a
 //! restart, an idle period, and an urgent change during a rollout. Each size has its own servers. Prints details, then
-//! the table of docs/performance.md, and asserts nothing. Arguments select the servers and sizes, for example `real 300
+//! the table of docs/reference/performance.md, and asserts nothing. Arguments select the servers and sizes, for example `real 300
 //! 1000` or `embedded 10000`. With `far`, each request takes 20 ms longer, as in a cloud. If `BASELINE` names another
 //! build of the program, each size runs with that one first.
 //!

@@ -9,7 +9,8 @@ use crate::manual::{self, PAGES};
 /// Arguments of `docs`.
 #[derive(Debug, Args)]
 pub struct DocsArgs {
-    /// A page such as concepts, or a section such as everyday-tasks#roll-back. Without it, the pages are listed
+    /// A page such as concepts, a section such as troubleshoot#targets-fail, or a word such as HeldBack. A word finds a page or
+    /// a kind, else a heading or an alert, else a reason or another entry of a table. Without it, the pages are listed
     #[arg(value_name = "PAGE", add = ArgValueCandidates::new(names))]
     pub page: Option<String>,
 }
@@ -24,8 +25,8 @@ fn names() -> Vec<CompletionCandidate> {
 /// Names the pages or sections that exist.
 pub fn run(args: &DocsArgs) -> Result<(), String> {
     match &args.page {
-        Some(page) => say(&manual::read(page)?),
-        None => say(&format!("{}\nRead one with: {} docs PAGE\n", manual::contents(), program_name())),
+        Some(page) => say(&manual::look_up(page)?),
+        None => say(&format!("{}\nRead one with: {} docs PAGE\nA heading, a kind, a reason or an alert also finds its section.\n", manual::contents(), program_name())),
     }
     Ok(())
 }

@@ -1,22 +1,36 @@
-//! The top-level help, which groups the commands by who uses them. clap has no headings for commands.
+//! The help: commands in groups by who uses them, flags under headings, a short form for `-h`, and the version.
 
 use std::fmt::Write as _;
 
-use clap::Command;
+use clap::{Arg, Command};
 
-/// Each heading with its commands. A command that this build lacks is left out.
+/// Each heading with its commands. A command that this build lacks is left out. clap has no headings for commands.
 const GROUPS: [(&str, &[&str]); 5] = [
+    ("For trying it out", &["dev"]),
     ("For everyone", &["status", "trace", "activity", "ui", "docs", "completions"]),
     (
         "For application teams",
-        &["build", "plan", "rollout", "confirm-removal", "accept-content", "render", "package"],
+        &["build", "plan", "rollout", "confirm-removal", "accept-content", "package"],
     ),
     (
         "For operators of target clusters",
         &["connect", "bootstrap", "agent-account", "agent", "report", "export", "import"],
     ),
-    ("For operators of the controller", &["run", "doctor", "crds", "debug", "accept-restore"]),
-    ("For trying it out", &["dev"]),
+    ("For operators of the controller", &["run", "doctor", "crds", "debug", "accept-restore", "render"]),
+];
+
+const ELECTION: &str = "Leader election";
+
+/// The headings for the flags of `run` and `dev`. Each has the flags that `-h` shows, and those that only `--help` shows.
+const HEADINGS: [(&str, &[&str], &[&str]); 8] = [
+    ("Cluster and scope", &["kubeconfig", "context", "controllers", "watch-namespace", "discovery"], &["inherit-labels"]),
+    (ELECTION, &["leader-elect"], &["leader-election-name", "leader-election-namespace", "lease-duration", "lease-renew-deadline", "lease-retry-period"]),
+    ("Resources and time limits", &["input-memory"], &["max-concurrent-reconciles", "max-concurrent-renders", "render-timeout", "render-requeue-delay", "shutdown-grace", "actor-threads"]),
+    ("Access to registries", &["registry-ca-file"], &["registry-binding-strict", "artifact-check-interval", "registry-check-interval", "componentversion-availability-interval", "componentversion-availability-grace"]),
+    ("Removal of workloads and charts", &["removal-delay", "max-uninstalls"], &["stale-grace", "keep-bootstraps", "unbound-grace", "takeover-wait"]),
+    ("Git and functions for kpt packages", &[], &["git-allowed-hosts", "git-ca-file", "function-runner-address", "function-runner-timeout", "function-runner-ca-file"]),
+    ("Addresses to listen on", &[], &["health-bind-address", "metrics-bind-address", "debug-bind-address", "webhook-bind-address"]),
+    ("Metrics and logs", &["log-format"], &["metrics-per-release", "metrics-secure", "metrics-cert-file", "metrics-key-file"]),
 ];
 
 /// A usual call of each command, which ends its help. A command with subcommands shows the first example that is listed for them.
@@ -25,7 +39,7 @@ const EXAMPLES: &[&str] = &[
     "trace release/fleet/web",
     "activity -n fleet",
     "ui --context production",
-    "docs rollouts#undo",
+    "docs undo",
     "completions bash",
     "build -R -f fleet/ --push oci://registry.example.com/apps --output rendered/",
     "plan --from-git origin/main -R -f fleet/ --targets targets.yaml --render",
@@ -65,6 +79,45 @@ const EXAMPLES: &[&str] = &[
     "dev",
 ];
 
+/// Puts a flag of `run` under its heading.
+pub(super) fn for_run(flag: Arg) -> Arg {
+    let name = flag.get_long().unwrap_or_default();
+    let found = HEADINGS.iter().find(|(_, usual, rare)| usual.contains(&name) || rare.contains(&name));
+    let Some((heading, _, rare)) = found else { return flag };
+    let is_rare = rare.contains(&name);
+    flag.help_heading(*heading).hide_short_help(is_rare)
+}
+
+/// Puts a flag of `dev` under its heading. Those for leader election have no effect there, and are hidden.
+#[cfg(feature = "dev")]
+pub(super) fn for_dev(flag: Arg) -> Arg {
+    let flag = for_run(flag);
+    if flag.get_help_heading() == Some(ELECTION) { flag.hide(true) } else { flag }
+}
+
+/// Returns a help text up to its first full stop or semicolon.
+fn summary(help: &str) -> &str {
+    let end = [". ", "; "].into_iter().filter_map(|stop| help.find(stop)).min();
+    &help[..end.unwrap_or(help.len())]
+}
+
+/// Lets `-h` show a summary of each flag of `command` and its subcommands. `--help` shows the whole text.
+fn with_summaries(command: Command) -> Command {
+    command.mut_subcommands(with_summaries).mut_args(|flag| {
+        let help = flag.get_help().map(ToString::to_string).unwrap_or_default();
+        let short = summary(&help).to_owned();
+        if short == help || flag.get_long_help().is_some() { flag.help(short) } else { flag.help(short).long_help(help) }
+    })
+}
+
+/// Returns the text for `--version`. The commit is shortened like those in the changelog.
+pub(super) fn version(number: &str, commit: Option<&str>) -> String {
+    match commit {
+        None | Some("") => number.to_owned(),
+        Some(commit) => format!("{number} ({commit:.8})"),
+    }
+}
+
 /// Adds an example to the help of `command` and its subcommands. `parents` are the commands above it, each followed by a space.
 fn with_examples(command: Command, parents: &str) -> Command {
     let path = format!("{parents}{} ", command.get_name());
@@ -77,7 +130,7 @@ fn with_examples(command: Command, parents: &str) -> Command {
 
 /// Returns `program` with a help that lists its commands in groups, and with an example in the help of each.
 pub(super) fn grouped(program: Command) -> Command {
-    let program = program.mut_subcommands(|command| with_examples(command, ""));
+    let program = program.mut_subcommands(|command| with_examples(with_summaries(command), ""));
     let (header, literal) = (*program.get_styles().get_header(), *program.get_styles().get_literal());
     let width = program.get_subcommands().map(|command| command.get_name().len()).max().unwrap_or_default();
     let mut groups = String::new();
@@ -95,7 +148,7 @@ pub(super) fn grouped(program: Command) -> Command {
     }
     program.help_template(format!(
         "{{about-with-newline}}\n{{usage-heading}} {{usage}}\n{groups}\n{header}Options:{header:#}\n{{options}}\n\n\
-         `help COMMAND` shows the flags of a command."
+         `help COMMAND` shows all flags of a command, and `COMMAND -h` a summary. `docs` prints the manual."
     ))
 }
 
@@ -103,7 +156,7 @@ pub(super) fn grouped(program: Command) -> Command {
 mod tests {
     use clap::CommandFactory as _;
 
-    use super::{GROUPS, grouped};
+    use super::{GROUPS, HEADINGS, grouped, summary, version};
     use crate::cli::Cli;
 
     #[test]
@@ -138,6 +191,37 @@ mod tests {
     #[test]
     fn every_command_has_a_valid_example_in_its_help() {
         assert_examples(&grouped(Cli::command()), &["solar-controller".to_owned()]);
+    }
+
+    #[test]
+    fn every_flag_of_run_is_under_exactly_one_heading() {
+        let program = Cli::command();
+        let flags = program.find_subcommand("run").unwrap().get_arguments();
+        let mut flags: Vec<_> = flags.filter_map(clap::Arg::get_long).collect();
+        let mut listed: Vec<_> = HEADINGS.iter().flat_map(|(_, usual, rare)| [*usual, *rare].concat()).collect();
+        flags.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, flags);
+    }
+
+    #[test]
+    fn a_summary_ends_at_the_first_full_stop_or_semicolon() {
+        for (help, expected) in [
+            ("Such as 1.33.2", "Such as 1.33.2"),
+            ("A file. It is read; once", "A file"),
+            ("A name; all by default. Or none", "A name"),
+        ] {
+            assert_eq!(summary(help), expected);
+        }
+    }
+
+    #[test]
+    fn the_version_names_the_commit_if_the_build_knows_it() {
+        for (commit, expected) in
+            [(None, "0.1.0"), (Some(""), "0.1.0"), (Some("0123456789abcdef"), "0.1.0 (01234567)")]
+        {
+            assert_eq!(version("0.1.0", commit), expected);
+        }
     }
 
     #[test]

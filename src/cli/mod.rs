@@ -93,11 +93,11 @@ pub struct Cli {
 #[derive(Debug, Subcommand)]
 pub enum Command {
     /// Run the controller against a cluster
-    #[command(mut_args(with_variable))]
+    #[command(mut_args(with_variable), mut_args(help::for_run))]
     Run(Box<RunArgs>),
     /// Run the controller with its own Kubernetes API, OCI registry and example objects, in one process
     #[cfg(feature = "dev")]
-    #[command(mut_args(with_variable))]
+    #[command(mut_args(with_variable), mut_args(help::for_dev))]
     Dev(Box<dev::DevArgs>),
     /// Ask a running controller which objects are stuck, what they wait for, and what to do
     Debug(DebugArgs),
@@ -145,7 +145,7 @@ pub enum Command {
     Package(PackageCommand),
     /// Print the CRDs, or write them to a directory
     Crds(CrdsArgs),
-    /// Print a page of the manual, or list the pages
+    /// Print a page of the manual, look up a word in it, or list the pages
     Docs(DocsArgs),
     /// Print a script that completes commands and flags in a shell
     Completions(CompletionsArgs),
@@ -162,10 +162,13 @@ fn with_variable(flag: Arg) -> Arg {
 }
 
 /// Parses the arguments of this process. Exits if they are invalid, or ask for help or completion.
-pub fn parse() -> Cli {
+///
+/// `--version` names the `commit` from which the program was built.
+pub fn parse(commit: Option<&str>) -> Cli {
     completions::answer();
     let name = program_name();
-    let matches = help::grouped(Cli::command()).bin_name(name).get_matches();
+    let version: &'static str = help::version(env!("CARGO_PKG_VERSION"), commit).leak();
+    let matches = help::grouped(Cli::command()).bin_name(name).version(version).get_matches();
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
 }
 

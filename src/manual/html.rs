@@ -1,25 +1,38 @@
 //! The manual as HTML, for the debug port.
 
+use maud::html;
 use pulldown_cmark::{Event, Tag, TagEnd};
 
-use super::{PAGES, Page};
+use super::{PAGES, Page, Place, join, list, moves, name_of};
 
 /// The path below which the debug port serves the pages.
 pub const PATH: &str = "/debug/docs";
 
 /// Returns the table of contents.
 pub fn contents() -> String {
-    let links: Vec<_> =
-        PAGES.iter().map(|page| format!("- [{}]({PATH}/{})", page.title(), page.name)).collect();
+    let links =
+        list(|group| format!("## {group}\n"), |page| format!("- [{}]({PATH}/{})", page.title(), page.name));
     let mut html = String::new();
-    let text = format!("# Manual\n\n{}", links.join("\n"));
+    let text = format!("# Manual\n\n{links}");
     pulldown_cmark::html::push_html(&mut html, pulldown_cmark::Parser::new(&text));
     html
 }
 
 /// Returns a page. Links to files that the program does not carry become plain text.
 pub fn page(page: &Page) -> String {
-    let mut anchors = page.headings().into_iter().map(|heading| heading.anchor());
+    page_as(page, page.name)
+}
+
+/// Returns a page that was asked for as `name`, with every anchor that this name has ever had. A browser does not send the
+/// anchor, so no redirect could translate it.
+pub fn page_as(page: &Page, name: &str) -> String {
+    let name = name_of(name);
+    let anchors: Vec<_> = page.headings().iter().map(super::Heading::anchor).collect();
+    let old = moves::anchors(&name).into_iter().filter(|anchor| !anchors.contains(anchor));
+    let (here, elsewhere): (Vec<_>, Vec<_>) = old
+        .filter_map(|anchor| moves::resolve(&name, &anchor).map(|place| (anchor, place)))
+        .partition(|(_, place)| place.page.name == page.name);
+    let mut anchors = anchors.into_iter();
     let mut is_link = false;
     let events = page.events().filter_map(|(event, _)| match event {
         Event::Start(Tag::Heading { level, classes, attrs, .. }) => {
@@ -36,21 +49,33 @@ pub fn page(page: &Page) -> String {
         Event::InlineHtml(text) => Some(Event::Text(text)),
         _ => Some(event),
     });
-    let mut html = String::new();
-    pulldown_cmark::html::push_html(&mut html, events.flat_map(|event| with_old_anchors(page, event)));
+    let events = events.flat_map(|event| {
+        let before = match &event {
+            Event::Start(Tag::Heading { id: Some(id), .. }) => Some(old_anchors(&here, id)),
+            _ => None,
+        };
+        before.map(|html| Event::Html(html.into())).into_iter().chain([event])
+    });
+    let mut html = [pointers(&elsewhere), old_anchors(&here, "")].concat();
+    pulldown_cmark::html::push_html(&mut html, events);
     html
 }
 
-/// Puts the old anchors of a heading before it. A browser does not send the anchor, so no redirect could translate it.
-fn with_old_anchors<'a>(page: &Page, event: Event<'a>) -> Vec<Event<'a>> {
-    let Event::Start(Tag::Heading { id: Some(id), .. }) = &event else {
-        return vec![event];
+/// Returns an empty element for each old anchor of the section `anchor`.
+fn old_anchors(moved: &[(String, Place)], anchor: &str) -> String {
+    html! { @for (old, place) in moved { @if place.anchor == anchor { span id=(old) {} } } }.into_string()
+}
+
+/// Returns a link for each section that is now on another page. A browser only shows the one that the address names.
+fn pointers(moved: &[(String, Place)]) -> String {
+    let pointers = html! {
+        @if !moved.is_empty() { style { ".moved:not(:target) { display: none; }" } }
+        @for (old, place) in moved {
+            @let address = join(place.page.name, &place.anchor);
+            p.moved id=(old) { strong { "This section has moved to " a href={ (PATH) "/" (address) } { (address) } "." } }
+        }
     };
-    let moved = page.moved.iter().filter(|(old, new)| !old.is_empty() && *new == id.as_ref());
-    let mut events: Vec<_> =
-        moved.map(|(old, _)| Event::Html(format!("<span id=\"{old}\"></span>\n").into())).collect();
-    events.push(event);
-    events
+    pointers.into_string()
 }
 
 /// Returns where a link on the page `from` leads on the debug port.
@@ -69,6 +94,9 @@ fn address(from: &Page, link: &str) -> Option<String> {
         }
     }
     let path = path.join("/");
+    if path == "docs/README.md" {
+        return Some(PATH.to_owned());
+    }
     PAGES.iter().find(|page| page.path == path).map(|page| format!("{PATH}/{}{anchor}", page.name))
 }
 
@@ -78,9 +106,9 @@ mod tests {
 
     #[test]
     fn links_lead_to_carried_pages_or_become_text() {
-        let text = "<!-- generated -->\n\n## A <b>\n\n[1](target.md#ready) [2](../CHANGELOG.md) [3](../src/lib.rs) [4](#a-b)";
+        let text = "<!-- generated -->\n\n## A <b>\n\n[1](reference/target.md#ready) [2](../CHANGELOG.md) [3](../src/lib.rs) [4](#a-b)";
         assert_eq!(
-            page(&Page { name: "a", path: "docs/a.md", text, moved: &[] }),
+            page(&Page { name: "a", path: "docs/a.md", text, group: "" }),
             "<h2 id=\"a-\">A &lt;b&gt;</h2>\n<p><a href=\"/debug/docs/target#ready\">1</a> \
              <a href=\"/debug/docs/changelog\">2</a> 3 <a href=\"#a-b\">4</a></p>\n"
         );

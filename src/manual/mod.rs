@@ -1,12 +1,22 @@
 //! The manual, which the program carries because many of its users have no internet.
 
 pub mod html;
+mod moves;
+mod pages;
+mod search;
 
+use std::fmt::Write as _;
 use std::ops::Range;
 
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
-use self::aliases::ALIASES;
+pub use self::pages::PAGES;
+
+/// The start of the line before the generated fields of a kind. The kind follows.
+pub(crate) const FIELDS_MARKER: &str = "<!-- fields: ";
+
+/// How many further matches [`look_up`] names.
+const MAX_FURTHER: usize = 10;
 
 /// A page of the manual.
 #[derive(Debug)]
@@ -17,69 +27,25 @@ pub struct Page {
     pub path: &'static str,
     /// Its Markdown.
     pub text: &'static str,
-    /// The anchors that old links use, each with its current one. The empty anchor stands for the whole page.
-    moved: &'static [(&'static str, &'static str)],
+    /// The heading under which the table of contents lists it.
+    group: &'static str,
 }
 
-macro_rules! page {
-    ($name:literal) => {
-        page!($name, concat!("docs/", $name, ".md"))
-    };
-    ($name:literal, $path:expr) => {
-        Page { name: $name, path: $path, text: include_str!(concat!("../../", $path)), moved: &[] }
-    };
+/// A page or a section of the current manual.
+#[derive(Debug)]
+struct Place {
+    page: &'static Page,
+    /// Empty for the whole page.
+    anchor: String,
+    text: &'static str,
 }
 
-mod aliases;
-
-/// The pages in the order of reading: concepts, tasks, reference.
-pub const PAGES: &[Page] = &[
-    page!("concepts"),
-    page!("why"),
-    page!("install"),
-    page!("first-cluster"),
-    page!("applications"),
-    page!("folders"),
-    page!("moving-in"),
-    page!("workloads"),
-    page!("keep-mistakes-small"),
-    page!("discovery"),
-    page!("reports"),
-    page!("signing"),
-    page!("sites"),
-    page!("ui"),
-    page!("change-a-fleet"),
-    page!("review"),
-    page!("rollouts"),
-    page!("teams"),
-    page!("dev"),
-    page!("everyday-tasks"),
-    page!("production"),
-    page!("operate"),
-    page!("upgrades"),
-    page!("troubleshoot"),
-    page!("from-solar-porch-kpt"),
-    page!("packages"),
-    page!("functions"),
-    page!("kinds-and-conditions"),
-    page!("target"),
-    page!("release"),
-    page!("componentversion"),
-    page!("registry"),
-    page!("bindings"),
-    page!("profile"),
-    page!("grants"),
-    page!("rendering"),
-    page!("target-clusters"),
-    page!("flags"),
-    page!("metrics"),
-    page!("chart", "deploy/helm/solar-controller/README.md"),
-    page!("size-limits"),
-    page!("exact-rules"),
-    page!("performance"),
-    page!("architecture"),
-    page!("changelog", "CHANGELOG.md"),
-];
+impl Place {
+    fn at(name: &str, anchor: &str) -> Option<Self> {
+        let page = Page::named(name)?;
+        Some(Self { page, anchor: anchor.to_owned(), text: page.section(anchor)? })
+    }
+}
 
 /// A heading of a page.
 #[derive(Debug)]
@@ -101,17 +67,11 @@ impl Heading {
 impl Page {
     /// Finds a page by its name or its file, in any case. A former name finds the page that has its content.
     pub fn find(name: &str) -> Option<&'static Self> {
-        // As links in the pages spell it.
-        let name = name.trim_start_matches("../");
-        let is_named = |page: &&Self| {
-            let file = page.path.strip_prefix("docs/").unwrap_or(page.path);
-            [page.name, file, page.path].iter().any(|known| known.eq_ignore_ascii_case(name))
-        };
-        let was_named = |alias: &&Self| {
-            let file = format!("{}.md", alias.name);
-            [alias.name, &file, &format!("docs/{file}")].iter().any(|known| known.eq_ignore_ascii_case(name))
-        };
-        PAGES.iter().find(is_named).or_else(|| ALIASES.iter().find(was_named))
+        moves::resolve(&name_of(name), "").map(|place| place.page)
+    }
+
+    fn named(name: &str) -> Option<&'static Self> {
+        PAGES.iter().find(|page| page.name == name)
     }
 
     /// Returns the first heading.
@@ -126,7 +86,6 @@ impl Page {
 
     /// Returns a section with its subsections, or the whole page if `anchor` is empty.
     pub fn section(&self, anchor: &str) -> Option<&'static str> {
-        let anchor = self.moved.iter().find(|(old, _)| *old == anchor).map_or(anchor, |(_, new)| new);
         if anchor.is_empty() {
             return Some(self.text);
         }
@@ -157,29 +116,92 @@ impl Page {
     }
 }
 
-/// Returns the Markdown of `PAGE` or `PAGE#SECTION`, without comments.
+/// Splits `PAGE` or `PAGE#SECTION` into the page and the anchor.
+fn split(address: &str) -> (&str, &str) {
+    address.split_once('#').unwrap_or((address, ""))
+}
+
+/// The reverse of [`split`].
+fn join(name: &str, anchor: &str) -> String {
+    if anchor.is_empty() { name.to_owned() } else { format!("{name}#{anchor}") }
+}
+
+/// Returns the name of a page that a user or a link has spelled in another case, or as a file in any folder.
+fn name_of(spelled: &str) -> String {
+    let path = spelled.trim_start_matches("../").to_lowercase();
+    let file = path.rsplit('/').next().unwrap_or_default();
+    let page = PAGES.iter().find(|page| page.path.eq_ignore_ascii_case(&path));
+    page.map_or(file.trim_end_matches(".md"), |page| page.name).to_owned()
+}
+
+/// Returns the Markdown of `PAGE` or `PAGE#SECTION`, without comments. The addresses of earlier manuals work, too.
 ///
 /// # Errors
 /// Names the pages or sections that exist.
 pub fn read(address: &str) -> Result<String, String> {
-    let (name, anchor) = address.split_once('#').unwrap_or((address, ""));
+    let (name, anchor) = split(address);
     let Some(page) = Page::find(name) else {
         let names: Vec<_> = PAGES.iter().map(|page| page.name).collect();
         return Err(format!("the manual has no page {name:?}. Its pages are: {}", names.join(", ")));
     };
-    let text = page.section(&anchor.to_lowercase()).ok_or_else(|| {
+    let place = moves::resolve(&name_of(name), &anchor.to_lowercase()).ok_or_else(|| {
         let anchors = page.anchors().join(", ");
         format!("the page {} has no section {anchor:?}. Its sections are: {anchors}", page.name)
     })?;
-    let lines: Vec<_> = text.lines().filter(|line| !line.starts_with("<!--")).collect();
+    let lines: Vec<_> = place.text.lines().filter(|line| !line.starts_with("<!--")).collect();
     Ok(lines.join("\n").replace("\n\n\n", "\n\n").trim_end().to_owned() + "\n")
 }
 
-/// Returns the name and the title of each page.
+/// Like [`read`], but also finds the section about a word. The last lines name that section, and others that match as well.
+///
+/// # Errors
+/// Names the pages or sections that exist.
+pub fn look_up(wanted: &str) -> Result<String, String> {
+    read(wanted).or_else(|error| {
+        let found = if wanted.contains('#') { Vec::new() } else { search::best(PAGES, wanted) };
+        let mut addresses = found.iter().map(|(page, anchor)| join(page.name, anchor));
+        let first = addresses.next().ok_or(error)?;
+        let mut text = format!("{}\nFrom: {first}\n", read(&first)?);
+        let further: Vec<_> = addresses.take(MAX_FURTHER).collect();
+        if !further.is_empty() {
+            // Writing to a String does not fail.
+            let _ = writeln!(text, "See also: {}", further.join(", "));
+        }
+        Ok(text)
+    })
+}
+
+/// Lists all pages in their groups, with a `heading` for each group and a `line` for each page.
+fn list(heading: impl Fn(&str) -> String, line: impl Fn(&Page) -> String) -> String {
+    let groups = PAGES.chunk_by(|a, b| a.group == b.group).map(|pages| {
+        let lines: Vec<_> = pages.iter().map(&line).collect();
+        format!("{}\n{}\n", heading(pages[0].group), lines.join("\n"))
+    });
+    groups.collect::<Vec<_>>().join("\n")
+}
+
+/// Returns the name and the title of each page, in groups.
 pub fn contents() -> String {
     let width = PAGES.iter().map(|page| page.name.len()).max().unwrap_or_default();
-    let lines: Vec<_> = PAGES.iter().map(|page| format!("{:width$}  {}", page.name, page.title())).collect();
-    lines.join("\n") + "\n"
+    list(|group| format!("{group}:"), |page| format!("  {:width$}  {}", page.name, page.title()))
+}
+
+/// Returns the page docs/README.md.
+pub fn index() -> String {
+    let line = |page: &Page| {
+        let file = page.path.strip_prefix("docs/").map_or_else(|| format!("../{}", page.path), str::to_owned);
+        format!("- [{}]({file}) (`{}`)", page.title(), page.name)
+    };
+    format!(
+        "# Manual\n\n<!-- Generated by `make docs` from src/manual/pages.rs; do not edit. -->\n\n\
+         Begin with [Concepts](start/concepts.md). The other pages assume that you know it.\n\n\
+         The program carries this manual. `solar-controller docs PAGE` prints a page, and `docs PAGE#SECTION` a section.\n\
+         `docs WORD` looks for a page or a kind with that name, then for a heading or an alert, and then for a reason or\n\
+         another entry of a table. Last, it tries parts of headings, and code in the text. It prints the first match, and\n\
+         names others of the same rank. Case, punctuation and a final `s` do not count.\n\n{}\n\
+         The program does not carry the [design decisions](development/adr/) and [CONTRIBUTING.md](../CONTRIBUTING.md).\n",
+        list(|group| format!("## {group}\n"), line)
+    )
 }
 
 #[cfg(test)]
@@ -189,7 +211,7 @@ mod tests {
     #[test]
     fn a_section_ends_before_the_next_heading_of_its_level() {
         let text = "# Title\n\n## `Ready`: what's it?\n\n```sh\n# no heading\n```\n\n### Inner\n\nx\n\n## Last\n\ny\n";
-        let page = Page { name: "a", path: "docs/a.md", text, moved: &[] };
+        let page = Page { name: "a", path: "docs/a.md", text, group: "" };
         assert_eq!(page.title(), "Title");
         assert_eq!(page.anchors(), ["ready-whats-it", "inner", "last"]);
         for (anchor, expected) in [
@@ -207,19 +229,9 @@ mod tests {
 
     #[test]
     fn a_page_is_found_as_links_and_users_spell_it() {
-        for name in ["target", "Target", "target.md", "docs/target.md"] {
+        for name in ["target", "Target", "target.md", "docs/target.md", "../reference/target.md"] {
             assert_eq!(Page::find(name).map(|page| page.name), Some("target"), "{name}");
         }
         assert!(Page::find("../Cargo.toml").is_none());
-    }
-
-    #[test]
-    fn the_program_carries_every_page_in_docs() {
-        let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/docs")).unwrap();
-        for entry in
-            folder.map(Result::unwrap).filter(|entry| entry.path().extension().is_some_and(|it| it == "md"))
-        {
-            assert!(Page::find(&entry.file_name().to_string_lossy()).is_some(), "{entry:?}");
-        }
     }
 }

@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use clap::Parser as _;
 use clap::error::ErrorKind;
+use clap::{CommandFactory as _, Parser as _};
 use kube::api::{ApiResource, GroupVersionKind};
 use kube_embedded::Server;
 use serde_json::{Value, json};
@@ -99,13 +99,13 @@ fn every_command_in_the_manual_has_valid_arguments() {
 #[test]
 fn docs_prints_the_pages_a_page_or_a_section() {
     let list = text(&run(&["docs"]).stdout);
-    assert!(list.starts_with("concepts ") && list.contains("\ntroubleshoot "), "{list}");
+    assert!(list.starts_with("Start:\n  concepts ") && list.contains("\nOperate:\n  troubleshoot "), "{list}");
     let page = text(&run(&["docs", "target"]).stdout);
-    assert!(page.starts_with("# Target\n") && page.contains("`spec.renderRegistryRef.name`"), "{page}");
+    assert!(page.starts_with("# Target\n") && page.contains("| `spec.renderRegistryRef` | [reference]"), "{page}");
     assert!(!page.contains("<!--"), "{page}");
-    let section = text(&run(&["docs", "everyday-tasks#roll-back"]).stdout);
-    assert!(section.starts_with("## Roll back\n") && !section.contains("\n## "), "{section}");
-    for (address, named) in [("targets", "target, release"), ("everyday-tasks#rollback", "roll-back")] {
+    let section = text(&run(&["docs", "troubleshoot#targets-fail"]).stdout);
+    assert!(section.starts_with("## Targets fail\n") && !section.contains("\n## "), "{section}");
+    for (address, named) in [("tragets", "target, release"), ("troubleshoot#targetsfail", "targets-fail")] {
         let refused = run(&["docs", address]);
         assert_eq!(refused.status.code(), Some(1));
         assert!(text(&refused.stderr).contains(named), "{refused:?}");
@@ -115,8 +115,8 @@ fn docs_prints_the_pages_a_page_or_a_section() {
 #[test]
 fn links_to_renamed_and_merged_pages_lead_to_their_sections() {
     for (address, heading) in [
-        ("tasks#roll-back", "Roll back"),
-        ("changes", "Change a fleet"),
+        ("tasks#roll-back", "Undo a change"),
+        ("changes", "Set values"),
         ("migrate", "Migrate from SolAr, Porch or kpt"),
         ("clusters#failures", "Failures"),
         ("conditions", "Kinds and conditions"),
@@ -125,10 +125,10 @@ fn links_to_renamed_and_merged_pages_lead_to_their_sections() {
         ("plan", "Preview a change"),
         ("plan#input", "Input"),
         ("plan#what-it-does-not-show", "What it does not show"),
-        ("values", "Give each cluster its own values"),
+        ("values", "Set values"),
         ("values#overrides", "Overrides"),
         ("values#values-from-the-target", "Values from the Target"),
-        ("values#limits", "Limits"),
+        ("values#limits", "Values per cluster"),
         ("targetreport", "TargetReport"),
         ("targetreport#fields", "Fields"),
         ("targetreport#states", "States"),
@@ -155,12 +155,47 @@ fn links_to_renamed_and_merged_pages_lead_to_their_sections() {
     ] {
         let section = manual::read(address).unwrap();
         assert_eq!(section.lines().next().unwrap().trim_start_matches(['#', ' ']), heading, "{address}");
-        // In a browser, the same heading follows the only element with this anchor.
+        // In a browser, the only element with this anchor comes before the same heading, or links to it.
         let Some((name, anchor)) = address.split_once('#') else { continue };
-        let html = manual::html::page(manual::Page::find(name).unwrap());
+        let html = manual::html::page_as(manual::Page::find(name).unwrap(), name);
         let parts: Vec<_> = html.split(&format!(" id=\"{anchor}\"")).collect();
         let [_, after] = parts[..] else { panic!("{address}: {} anchors", parts.len() - 1) };
-        assert!(after.split("</h").next().unwrap().ends_with(&format!(">{heading}")), "{address}");
+        if let Some(link) = after.strip_prefix("><strong>This section has moved to <a href=\"/debug/docs/") {
+            assert_eq!(manual::read(link.split('"').next().unwrap()).unwrap(), section, "{address}");
+        } else {
+            assert!(after.split("</h").next().unwrap().ends_with(&format!(">{heading}")), "{address}");
+        }
+    }
+}
+
+#[test]
+fn docs_finds_the_section_about_a_word() {
+    for (word, address) in [
+        ("undo", "undo"),
+        ("restore", "restore"),
+        ("rollout", "rollouts"),
+        ("referencegrant", "grants"),
+        ("secrets", "values#secrets"),
+        ("HeldBack", "target#releasesrendered"),
+        ("SolarReleaseHeld", "troubleshoot#a-release-does-not-reach-a-cluster"),
+    ] {
+        let found = text(&run(&["docs", word]).stdout);
+        assert!(found.starts_with(&manual::read(address).unwrap()), "{word}: {found}");
+    }
+}
+
+#[test]
+fn the_short_help_is_a_summary_and_the_long_help_has_all_flags_under_headings() {
+    for command in Cli::command().get_subcommands() {
+        let inner = command.get_subcommands().map(|it| vec![command.get_name(), it.get_name(), "-h"]);
+        for words in inner.chain([vec![command.get_name(), "-h"]]) {
+            let help = text(&run(&words).stdout);
+            assert!(help.contains("Usage:") && help.split_whitespace().count() < 400, "{help}");
+        }
+    }
+    let help = text(&run(&["run", "--help"]).stdout);
+    for part in ["\nLeader election:\n", "--lease-duration", "Each namespace needs one connection"] {
+        assert!(help.contains(part), "{part}: {help}");
     }
 }
 

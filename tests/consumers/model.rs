@@ -345,7 +345,7 @@ fn upgrading_from_template_5_keeps_every_object_and_makes_no_helm_revision_of_a_
 }
 
 /// Each wait has a deadline below Flux's timeout of five minutes. With `--nocapture`, it prints the figures for
-/// docs/performance.md.
+/// docs/reference/performance.md.
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the printed figures are real time")]
 fn four_workers_install_fifty_releases_and_failures_delay_nothing() {

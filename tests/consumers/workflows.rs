@@ -31,7 +31,7 @@ impl Runner {
         story.controller.start();
         let text = std::fs::read_to_string(repository.root.join(file)).unwrap();
         assert!(
-            include_str!("../../docs/review.md").contains(&format!("```yaml\n{text}```")),
+            include_str!("../../docs/guides/pipelines.md").contains(&format!("```yaml\n{text}```")),
             "{file} is not in the manual"
         );
 

@@ -65,7 +65,7 @@ fn add_targets(sim: &Simulation, count: usize) {
 
 /// The highest number of requests for a Target with three releases whose charts other Targets already use.
 ///
-/// docs/performance.md lists each request with its reason.
+/// docs/reference/performance.md lists each request with its reason.
 ///
 /// Payloads are cached since the first Target, or known from the answers to the controller's own writes. A Target that
 /// takes longer than a second also writes intermediate states.

@@ -71,12 +71,12 @@ fn commands_read_the_fleet_through_solar_fleet() {
     }
 }
 
-/// "Add a kind" in docs/architecture.md lists every file that is named after ReleaseBinding, every source file that names
+/// "Add a kind" in docs/development/architecture.md lists every file that is named after ReleaseBinding, every source file that names
 /// all kinds, and every manifest that names ReleaseBinding.
 #[test]
 fn the_list_of_files_for_a_new_kind_is_complete() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = fs::read_to_string(root.join("docs/architecture.md")).unwrap();
+    let page = fs::read_to_string(root.join("docs/development/architecture.md")).unwrap();
     let listed = listed_files(page.split_once("## Add a kind").unwrap().1.split("\n## ").next().unwrap());
     for path in &listed {
         assert!(root.join(path).exists(), "{path} is listed and does not exist");
@@ -107,7 +107,7 @@ fn the_list_of_files_for_a_new_kind_is_complete() {
         }
     }
     let missing: Vec<_> = needed.iter().filter(|file| !listed.contains(file.as_str())).collect();
-    assert!(missing.is_empty(), "docs/architecture.md does not list {missing:?}");
+    assert!(missing.is_empty(), "docs/development/architecture.md does not list {missing:?}");
     assert!(needed.len() >= 6, "{needed:?}");
 }
 

@@ -47,12 +47,14 @@ async fn one(running: &Running, query: &str) -> Value {
 fn the_port_serves_the_manual() {
     on_paused_time(|| async {
         let sim = Simulation::new();
-        assert!(text(&sim.running, "/debug/docs").await.starts_with("concepts "));
+        assert!(text(&sim.running, "/debug/docs").await.starts_with("Start:\n  concepts "));
         let contents = text(&sim.running, "/debug/docs/?format=html").await;
         assert!(contents.contains("<a href=\"/debug/docs/target\">Target</a>"), "{contents}");
         // The alerts link to this address.
         let runbooks = text(&sim.running, "/debug/docs/troubleshoot.md?format=html").await;
         assert!(runbooks.contains("<h2 id=\"targets-fail\">"), "{runbooks}");
+        let former = text(&sim.running, "/debug/docs/exact-rules?format=html").await;
+        assert!(former.contains(" id=\"the-web-page\"") && former.contains("/debug/docs/ui-states"), "{former}");
         for path in ["/debug/docs/nothing", "/debug/docstarget", "/debug/docs/../Cargo.toml"] {
             assert_eq!(get(&sim.running, path).await.0, 404, "{path}");
         }

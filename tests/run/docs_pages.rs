@@ -16,9 +16,8 @@ fn read(path: &Path) -> String {
 
 /// The pages in `docs/`, by file name.
 fn pages() -> BTreeMap<String, String> {
-    let entries = fs::read_dir(path("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages = entries.filter(|path| path.extension().is_some_and(|extension| extension == "md"));
-    pages.map(|path| (path.file_name().unwrap().to_string_lossy().into_owned(), read(&path))).collect()
+    let pages = solar_controller::manual::PAGES.iter().filter(|page| page.path.starts_with("docs/"));
+    pages.map(|page| (format!("{}.md", page.name), page.text.to_owned())).collect()
 }
 
 /// A constant in a source file.
@@ -184,7 +183,50 @@ fn the_pages_list_every_finalizer_annotation_and_label() {
     assert_eq!(column(&pages["rendering.md"], "finalizer"), finalizers);
     let annotations = &(&with("_ANNOTATION") | &with("_ANNOTATION_PREFIX")) | &with("_LABEL");
     assert_eq!(finalizers.len() + annotations.len(), names.len(), "there are constants of another kind");
-    let documented: BTreeSet<&str> = pages.values().flat_map(|page| words(page)).collect();
+    let documented = words(&pages["annotations.md"]);
     let missing: Vec<_> = annotations.difference(&documented).collect();
     assert!(missing.is_empty(), "{missing:?}");
+}
+
+/// The names that follow [`PREFIX`] in a text. Versions of the API, and beginnings of names, are left out.
+fn prefixed(text: &str) -> impl Iterator<Item = &str> {
+    let names = text.split(PREFIX).skip(1);
+    let names = names.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').next());
+    names.filter(|name| !name.is_empty() && !name.starts_with("v1") && !name.ends_with('-'))
+}
+
+#[test]
+fn the_page_annotations_has_every_name_with_our_prefix_in_the_code() {
+    let mut texts = Vec::new();
+    sources(&path("src"), &mut texts);
+    for entry in fs::read_dir(path("crates")).unwrap() {
+        sources(&entry.unwrap().path().join("src"), &mut texts);
+    }
+    let pages = pages();
+    let used: BTreeSet<_> = texts.iter().flat_map(|text| prefixed(text)).collect();
+    let documented: BTreeSet<_> = prefixed(&pages["annotations.md"]).collect();
+    assert!(used.len() > 50, "{used:?}");
+    let missing: Vec<_> = used.difference(&documented).collect();
+    assert!(missing.is_empty(), "{missing:?}");
+}
+
+#[test]
+fn docs_finds_every_condition_reason_event_and_kind() {
+    let reasons = constants("crates/solar-api/src/conditions.rs").into_iter().map(|constant| constant.value);
+    let kinds = solar_api::crds().into_iter().chain(solar_api::package_crds()).map(|crd| crd.spec.names.kind);
+    for word in reasons.chain(events()).chain(kinds).collect::<BTreeSet<_>>() {
+        assert!(solar_controller::manual::look_up(&word).is_ok(), "{word}");
+    }
+}
+
+#[test]
+fn docs_finds_the_runbook_of_every_alert() {
+    let rules = read(&path("deploy/monitoring/prometheus-rule.yaml"));
+    let alerts: Vec<_> = rules.split("- alert: ").skip(1).collect();
+    assert!(alerts.len() > 20, "only {} alerts were found", alerts.len());
+    for rule in alerts {
+        let found = solar_controller::manual::look_up(rule.lines().next().unwrap()).unwrap();
+        let (_, address) = found.rsplit_once("\nFrom: ").unwrap();
+        assert!(rule.contains(&format!("runbook: solar-controller docs {address}")), "{address}{rule}");
+    }
 }

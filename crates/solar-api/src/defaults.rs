@@ -14,7 +14,7 @@ const SOAK: &str = "5m";
 /// The kinds whose deletion also deletes the objects of others.
 const KEPT: [&str; 2] = ["CustomResourceDefinition", "Namespace"];
 
-/// A fixed set of values for the fields that a Release leaves out.
+/// With `Safe`, fields that are not set get careful values, and `targetNamespace` is required. Off by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum Defaults {

@@ -41,7 +41,7 @@ pub struct Rollout {
     pub first_install: Option<FirstInstall>,
 }
 
-/// How the first revision of a Release reaches its Targets.
+/// How the first revision of a Release reaches its Targets; `AtOnce` by default, and `Staged` with the defaults `Safe`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum FirstInstall {
@@ -109,6 +109,7 @@ pub struct Stage {
     #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub deadline: Option<String>,
     /// How long to watch the finished stage before going on, such as `30m` or `2d`.
+    /// `Safe` gives `5m` to a first stage that waits for reports, if another follows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub soak: Option<String>,
@@ -116,6 +117,7 @@ pub struct Stage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gate: Option<Gate>,
     /// The rollout stalls while the stage has fewer Targets. By default, a stage that never had one is skipped.
+    /// `Safe` gives 1 to a stage with a selector.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub min_targets: Option<i32>,

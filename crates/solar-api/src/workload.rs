@@ -117,7 +117,7 @@ pub struct HelmSettings {
     /// What happens to the CRDs in the chart's folder `crds`. By default they are created, and upgrades replace them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crds: Option<CrdPolicy>,
-    /// The kinds of objects that Helm never deletes, such as `Namespace`.
+    /// The kinds of objects that Helm never deletes, such as `Namespace`. The defaults `Safe` keep CRDs and Namespaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
     pub keep: Option<Vec<String>>,
@@ -182,7 +182,7 @@ impl HelmSettings {
     }
 }
 
-/// What happens to the CRDs of a chart.
+/// What happens to the CRDs in the chart's folder `crds`. By default they are created, and upgrades replace them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum CrdPolicy {
@@ -206,7 +206,7 @@ pub struct DriftDetection {
     pub ignore: Vec<IgnoreRule>,
 }
 
-/// A mode of drift detection.
+/// Whether Flux reverts drift (`enabled`, the default), only records an event (`warn`), or ignores it (`disabled`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]

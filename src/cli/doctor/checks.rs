@@ -318,7 +318,7 @@ fn alerts(facts: &Facts) -> Found {
         objects: Vec::new(),
         advice: manual(
             "Install the alerts. If Prometheus reads them from a file, pass --skip alerts.",
-            "operate#alerts",
+            "monitoring#alerts",
         ),
     }))
 }

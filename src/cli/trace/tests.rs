@@ -155,7 +155,7 @@ Cause: RenderTask fleet/b-v0.0.10-0000000a: no chart
 Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.
   kubectl annotate rendertask b-v0.0.10-0000000a -n fleet --overwrite solar.opendefense.cloud/render-request="$(date)"
 Documentation:
-  solar-controller docs rendering#failed-attempts
+  solar-controller docs rendertask#failed-attempts
 "#;
     assert_eq!(text(&objects.tree("Target", "edge")), expected[1..]);
 }

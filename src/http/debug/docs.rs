@@ -12,9 +12,9 @@ pub fn page(name: &str, format: Format) -> Option<Page> {
     let page = if name.is_empty() { None } else { Some(manual::Page::find(name)?) };
     let text = match (page, format) {
         (None, Format::Html) => html::manual("Manual", &manual::html::contents()),
-        (Some(page), Format::Html) => html::manual(&page.title(), &manual::html::page(page)),
+        (Some(page), Format::Html) => html::manual(&page.title(), &manual::html::page_as(page, name)),
         (None, _) => return Some(Page::text(StatusCode::OK, manual::contents())),
-        (Some(page), _) => return Some(Page::text(StatusCode::OK, manual::read(page.name).ok()?)),
+        (Some(_), _) => return Some(Page::text(StatusCode::OK, manual::read(name).ok()?)),
     };
     Some(Page { status: StatusCode::OK, content_type: "text/html; charset=utf-8", text })
 }

@@ -1,4 +1,4 @@
-//! All that a team may write in its own namespace: each kind, and each field that names something. docs/teams.md has the same table.
+//! All that a team may write in its own namespace: each kind, and each field that names something. docs/reference/grants.md has the same table.
 
 use serde_json::{Value, json};
 use test_support::scene::{object, pass, registry, secret, task};

@@ -1,7 +1,7 @@
 //! An interpreter for Starlark.
 //!
 //! Programs have no access to files, the network or a clock. Time and memory are limited, so that a program in a
-//! package cannot harm the process. `docs/adr` explains why this is not an external crate.
+//! package cannot harm the process. `docs/development/adr` explains why this is not an external crate.
 
 mod check;
 mod data;

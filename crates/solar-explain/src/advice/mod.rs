@@ -142,17 +142,17 @@ pub fn of(explanation: &Explanation) -> Advice {
         (Cause::ClusterSilent, report_problem::OTHER_TARGET) => (
             "Let the cluster pull the bootstrap charts of this Target, or let it report for the Target whose charts it pulls.",
             report(),
-            "reports#conditions",
+            "targetreport#conditions",
         ),
         (Cause::ClusterSilent, report_problem::SEVERAL_CLUSTERS) => (
             "Give each cluster a Target of its own, or stop the agent of the copy.",
             report(),
-            "reports#conditions",
+            "targetreport#conditions",
         ),
         (Cause::ClusterSilent, report_problem::EARLIER_TARGET) => (
             "Send a new report. If this one is new, correct the clock of its cluster first, or spec.observedAt in the report.",
             report(),
-            "reports#conditions",
+            "targetreport#conditions",
         ),
         (Cause::ClusterSilent, _) => (
             "Check the agent on that cluster, or send a new report. The command assumes that your kubeconfig context is named like the Target.",
@@ -253,7 +253,7 @@ pub(crate) fn hold(release: &ObjectName, reason: HoldReason, targets: &[ObjectNa
         HoldReason::Restored => Advice::new(
             "Apply the current Release again. Only run the command if the clusters should go back to the backup.",
             format!("solar-controller accept-restore {own}"),
-            "keep-mistakes-small#older-content-after-a-restore",
+            "restore#older-content-after-a-restore",
         ),
         HoldReason::Waiting => Advice::new(
             "It continues by itself once what it waits for has arrived.",
@@ -365,10 +365,10 @@ pub fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) ->
         rolled_out::AWAITING_CHECK => (
             "Record the result of the check. The command prints the `rollout check` for that, with its revision and scope.",
             "status",
-            "teams#checks",
+            "checks",
         ),
         rolled_out::CHECK_FAILED => {
-            ("Correct the Release, or record another result of the check.", "history", "teams#checks")
+            ("Correct the Release, or record another result of the check.", "history", "checks")
         }
         rolled_out::PAUSED => ("Resume the rollout.", "resume", waits),
         _ => ("Follow the rollout.", "status", waits),
@@ -395,14 +395,14 @@ fn page(kind: &str, type_: &str) -> &'static str {
         (_, component_version_resolved::TYPE) | ("Release", _) => "release#conditions",
         (_, available::TYPE) | ("ComponentVersion", _) => "componentversion#conditions",
         (_, discovered::TYPE) | ("Component", _) => "discovery#status",
-        (_, render_task::JOB_FAILED) => "rendering#failed-attempts",
+        (_, render_task::JOB_FAILED) => "rendertask#failed-attempts",
         ("Target", _) => "target#ready",
         ("Registry", _) => "registry#ready",
         ("Profile", _) => "profile#conditions",
         ("ReleaseBinding" | "RegistryBinding", _) => "bindings",
-        ("PackageRevision", _) => "packages#conditions-annotations-and-labels",
-        ("RenderTask", _) => "rendering#conditions-of-a-rendertask",
-        ("RenderArtifact", _) => "rendering#conditions-of-a-renderartifact",
+        ("PackageRevision", _) => "packagerevision#conditions",
+        ("RenderTask", _) => "rendertask#conditions-of-a-rendertask",
+        ("RenderArtifact", _) => "renderartifact#conditions-of-a-renderartifact",
         _ => "troubleshoot",
     }
 }
@@ -457,7 +457,7 @@ pub fn object(kind: &str, name: &ObjectName) -> Advice {
     Advice::new(
         "Correct what the error names. The object is tried again by itself.",
         format!("solar-controller debug {kind}/{name}"),
-        "troubleshoot#the-story-of-an-object",
+        "debug#the-story-of-an-object",
     )
 }
 
@@ -500,7 +500,7 @@ pub fn clock() -> Advice {
     Advice::new(
         "Synchronize the clock of the controller's node.",
         format!("{CHECK_CONTROLLER} -o wide"),
-        "troubleshoot#status",
+        "status#status",
     )
 }
 
