@@ -103,7 +103,9 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               defaults:
-                description: A fixed set of values for the fields that a Release leaves out.
+                description: >-
+                  With `Safe`, fields that are not set get careful values, and `targetNamespace`
+                  is required. Off by default.
                 enum:
                 - Safe
                 nullable: true
@@ -151,7 +153,9 @@ spec:
                 description: As in the Release.
                 properties:
                   crds:
-                    description: What happens to the CRDs of a chart.
+                    description: >-
+                      What happens to the CRDs in the chart's folder `crds`. By default they are
+                      created, and upgrades replace them.
                     enum:
                     - Skip
                     - Create
@@ -228,7 +232,9 @@ spec:
                         maxItems: 64
                         type: array
                       mode:
-                        description: A mode of drift detection.
+                        description: >-
+                          Whether Flux reverts drift (`enabled`, the default), only records an event
+                          (`warn`), or ignores it (`disabled`).
                         enum:
                         - enabled
                         - warn
@@ -276,7 +282,9 @@ spec:
                     maxItems: 64
                     type: array
                   keep:
-                    description: The kinds of objects that Helm never deletes, such as `Namespace`.
+                    description: >-
+                      The kinds of objects that Helm never deletes, such as `Namespace`. The defaults
+                      `Safe` keep CRDs and Namespaces.
                     items:
                       maxLength: 63
                       minLength: 1

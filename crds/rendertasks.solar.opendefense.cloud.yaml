@@ -656,7 +656,9 @@ spec:
                         description: As in the Release.
                         properties:
                           crds:
-                            description: What happens to the CRDs of a chart.
+                            description: >-
+                              What happens to the CRDs in the chart's folder `crds`. By default they are
+                              created, and upgrades replace them.
                             enum:
                             - Skip
                             - Create
@@ -733,7 +735,9 @@ spec:
                                 maxItems: 64
                                 type: array
                               mode:
-                                description: A mode of drift detection.
+                                description: >-
+                                  Whether Flux reverts drift (`enabled`, the default), only records an event
+                                  (`warn`), or ignores it (`disabled`).
                                 enum:
                                 - enabled
                                 - warn
@@ -781,7 +785,9 @@ spec:
                             maxItems: 64
                             type: array
                           keep:
-                            description: The kinds of objects that Helm never deletes, such as `Namespace`.
+                            description: >-
+                              The kinds of objects that Helm never deletes, such as `Namespace`. The defaults
+                              `Safe` keep CRDs and Namespaces.
                             items:
                               maxLength: 63
                               minLength: 1

@@ -26,7 +26,11 @@ fn names() -> Vec<CompletionCandidate> {
 pub fn run(args: &DocsArgs) -> Result<(), String> {
     match &args.page {
         Some(page) => say(&manual::look_up(page)?),
-        None => say(&format!("{}\nRead one with: {} docs PAGE\nA heading, a kind, a reason or an alert also finds its section.\n", manual::contents(), program_name())),
+        None => say(&format!(
+            "{}\nRead one with: {} docs PAGE\nA heading, a kind, a reason or an alert also finds its section.\n",
+            manual::contents(),
+            program_name()
+        )),
     }
     Ok(())
 }

@@ -8,10 +8,7 @@ use clap::{Arg, Command};
 const GROUPS: [(&str, &[&str]); 5] = [
     ("For trying it out", &["dev"]),
     ("For everyone", &["status", "trace", "activity", "ui", "docs", "completions"]),
-    (
-        "For application teams",
-        &["build", "plan", "rollout", "confirm-removal", "accept-content", "package"],
-    ),
+    ("For application teams", &["build", "plan", "rollout", "confirm-removal", "accept-content", "package"]),
     (
         "For operators of target clusters",
         &["connect", "bootstrap", "agent-account", "agent", "report", "export", "import"],
@@ -23,14 +20,71 @@ const ELECTION: &str = "Leader election";
 
 /// The headings for the flags of `run` and `dev`. Each has the flags that `-h` shows, and those that only `--help` shows.
 const HEADINGS: [(&str, &[&str], &[&str]); 8] = [
-    ("Cluster and scope", &["kubeconfig", "context", "controllers", "watch-namespace", "discovery"], &["inherit-labels"]),
-    (ELECTION, &["leader-elect"], &["leader-election-name", "leader-election-namespace", "lease-duration", "lease-renew-deadline", "lease-retry-period"]),
-    ("Resources and time limits", &["input-memory"], &["max-concurrent-reconciles", "max-concurrent-renders", "render-timeout", "render-requeue-delay", "shutdown-grace", "actor-threads"]),
-    ("Access to registries", &["registry-ca-file"], &["registry-binding-strict", "artifact-check-interval", "registry-check-interval", "componentversion-availability-interval", "componentversion-availability-grace"]),
-    ("Removal of workloads and charts", &["removal-delay", "max-uninstalls"], &["stale-grace", "keep-bootstraps", "unbound-grace", "takeover-wait"]),
-    ("Git and functions for kpt packages", &[], &["git-allowed-hosts", "git-ca-file", "function-runner-address", "function-runner-timeout", "function-runner-ca-file"]),
-    ("Addresses to listen on", &[], &["health-bind-address", "metrics-bind-address", "debug-bind-address", "webhook-bind-address"]),
-    ("Metrics and logs", &["log-format"], &["metrics-per-release", "metrics-secure", "metrics-cert-file", "metrics-key-file"]),
+    (
+        "Cluster and scope",
+        &["kubeconfig", "context", "controllers", "watch-namespace", "discovery"],
+        &["inherit-labels"],
+    ),
+    (
+        ELECTION,
+        &["leader-elect"],
+        &[
+            "leader-election-name",
+            "leader-election-namespace",
+            "lease-duration",
+            "lease-renew-deadline",
+            "lease-retry-period",
+        ],
+    ),
+    (
+        "Resources and time limits",
+        &["input-memory"],
+        &[
+            "max-concurrent-reconciles",
+            "max-concurrent-renders",
+            "render-timeout",
+            "render-requeue-delay",
+            "shutdown-grace",
+            "actor-threads",
+        ],
+    ),
+    (
+        "Access to registries",
+        &["registry-ca-file"],
+        &[
+            "registry-binding-strict",
+            "artifact-check-interval",
+            "registry-check-interval",
+            "componentversion-availability-interval",
+            "componentversion-availability-grace",
+        ],
+    ),
+    (
+        "Removal of workloads and charts",
+        &["removal-delay", "max-uninstalls"],
+        &["stale-grace", "keep-bootstraps", "unbound-grace", "takeover-wait"],
+    ),
+    (
+        "Git and functions for kpt packages",
+        &[],
+        &[
+            "git-allowed-hosts",
+            "git-ca-file",
+            "function-runner-address",
+            "function-runner-timeout",
+            "function-runner-ca-file",
+        ],
+    ),
+    (
+        "Addresses to listen on",
+        &[],
+        &["health-bind-address", "metrics-bind-address", "debug-bind-address", "webhook-bind-address"],
+    ),
+    (
+        "Metrics and logs",
+        &["log-format"],
+        &["metrics-per-release", "metrics-secure", "metrics-cert-file", "metrics-key-file"],
+    ),
 ];
 
 /// A usual call of each command, which ends its help. A command with subcommands shows the first example that is listed for them.
@@ -106,7 +160,11 @@ fn with_summaries(command: Command) -> Command {
     command.mut_subcommands(with_summaries).mut_args(|flag| {
         let help = flag.get_help().map(ToString::to_string).unwrap_or_default();
         let short = summary(&help).to_owned();
-        if short == help || flag.get_long_help().is_some() { flag.help(short) } else { flag.help(short).long_help(help) }
+        if short == help || flag.get_long_help().is_some() {
+            flag.help(short)
+        } else {
+            flag.help(short).long_help(help)
+        }
     })
 }
 
@@ -198,7 +256,8 @@ mod tests {
         let program = Cli::command();
         let flags = program.find_subcommand("run").unwrap().get_arguments();
         let mut flags: Vec<_> = flags.filter_map(clap::Arg::get_long).collect();
-        let mut listed: Vec<_> = HEADINGS.iter().flat_map(|(_, usual, rare)| [*usual, *rare].concat()).collect();
+        let mut listed: Vec<_> =
+            HEADINGS.iter().flat_map(|(_, usual, rare)| [*usual, *rare].concat()).collect();
         flags.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, flags);

@@ -110,8 +110,12 @@ mod tests {
         let reference = "# Reference\n\n<!-- fields: ReferenceGrant -->\n\n## Secrets\n\n## Limits\n\n\
             | name | use |\n| - | - |\n| `spec.maxFailed` | `Rare` |\n| `--stale-grace DURATION` | |\n\n## Ready\n\n\
             | status | reason |\n| - | - |\n| False | `HeldBack` |\n| True | `HeldBack` |\n\n`maxFailed`\n";
-        let pages = [("rollouts", guide), ("grants", reference)]
-            .map(|(name, text)| Page { name, path: "", text, group: "" });
+        let pages = [("rollouts", guide), ("grants", reference)].map(|(name, text)| Page {
+            name,
+            path: "",
+            text,
+            group: "",
+        });
         for (word, expected) in [
             ("rollout", "rollouts#"),
             ("Grant", "grants#"),

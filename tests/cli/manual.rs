@@ -99,9 +99,15 @@ fn every_command_in_the_manual_has_valid_arguments() {
 #[test]
 fn docs_prints_the_pages_a_page_or_a_section() {
     let list = text(&run(&["docs"]).stdout);
-    assert!(list.starts_with("Start:\n  concepts ") && list.contains("\nOperate:\n  troubleshoot "), "{list}");
+    assert!(
+        list.starts_with("Start:\n  concepts ") && list.contains("\nOperate:\n  troubleshoot "),
+        "{list}"
+    );
     let page = text(&run(&["docs", "target"]).stdout);
-    assert!(page.starts_with("# Target\n") && page.contains("| `spec.renderRegistryRef` | [reference]"), "{page}");
+    assert!(
+        page.starts_with("# Target\n") && page.contains("| `spec.renderRegistryRef` | [reference]"),
+        "{page}"
+    );
     assert!(!page.contains("<!--"), "{page}");
     let section = text(&run(&["docs", "troubleshoot#targets-fail"]).stdout);
     assert!(section.starts_with("## Targets fail\n") && !section.contains("\n## "), "{section}");

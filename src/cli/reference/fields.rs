@@ -101,7 +101,9 @@ fn tables(schema: &Value, is_flat: bool) -> String {
     if rules.is_empty() {
         return format!("{HEAD}{rows}");
     }
-    format!("{HEAD}{rows}\nThe API server also enforces these rules, and refuses an object with their message:\n\n{rules}")
+    format!(
+        "{HEAD}{rows}\nThe API server also enforces these rules, and refuses an object with their message:\n\n{rules}"
+    )
 }
 
 #[derive(Default)]
@@ -124,7 +126,8 @@ impl<'a> Table<'a> {
                 (_, Some(entry)) => (format!("{path}.*"), entry),
                 _ => (path.clone(), field),
             };
-            let is_same = |other: &Value| ["properties", "required"].iter().all(|key| other[key] == inner[key]);
+            let is_same =
+                |other: &Value| ["properties", "required"].iter().all(|key| other[key] == inner[key]);
             let known = self.known.iter().find(|(other, _)| is_same(other)).map(|(_, text)| text.clone());
             let mut traits = vec![match &known {
                 Some(text) if inner_path == path => text.clone(),
@@ -140,7 +143,8 @@ impl<'a> Table<'a> {
             if !path.starts_with("status.") {
                 traits.extend(maximum(field));
             }
-            let _ = writeln!(self.rows, "| `{path}` | {} | {} |", traits.join(", "), line(&field["description"]));
+            let _ =
+                writeln!(self.rows, "| `{path}` | {} | {} |", traits.join(", "), line(&field["description"]));
             self.add_rules(&path, field);
             // kinds-and-conditions.md describes what all conditions share.
             if inner["properties"].is_object() && known.is_none() && !self.is_flat && name != "conditions" {

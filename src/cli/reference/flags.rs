@@ -13,7 +13,8 @@ const CONNECTION: [&str; 2] = ["kubeconfig", "context"];
 pub fn page() -> String {
     let program = Cli::command();
     let flags_of = |name: &str| program.find_subcommand(name).into_iter().flat_map(Command::get_arguments);
-    let connection: Vec<_> = flags_of("status").filter(|it| CONNECTION.contains(&it.get_id().as_str())).collect();
+    let connection: Vec<_> =
+        flags_of("status").filter(|it| CONNECTION.contains(&it.get_id().as_str())).collect();
     let of_run: Vec<_> = flags_of("run").collect();
     let (mut sections, mut connected) = (String::new(), Vec::new());
     for (name, command) in leaves(&program) {

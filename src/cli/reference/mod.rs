@@ -39,7 +39,9 @@ pub fn run(args: &ReferenceArgs) -> Result<(), String> {
     for (name, page) in pages() {
         let path = args.output_dir.join(name);
         let created = path.parent().map_or(Ok(()), std::fs::create_dir_all);
-created.and_then(|()| std::fs::write(&path, page)).map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+        created
+            .and_then(|()| std::fs::write(&path, page))
+            .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
     }
     Ok(())
 }

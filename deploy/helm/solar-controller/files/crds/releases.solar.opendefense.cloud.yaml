@@ -161,7 +161,9 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               defaults:
-                description: A fixed set of values for the fields that a Release leaves out.
+                description: >-
+                  With `Safe`, fields that are not set get careful values, and `targetNamespace`
+                  is required. Off by default.
                 enum:
                 - Safe
                 nullable: true
@@ -204,7 +206,9 @@ spec:
                 description: Settings of the workload's Helm release.
                 properties:
                   crds:
-                    description: What happens to the CRDs of a chart.
+                    description: >-
+                      What happens to the CRDs in the chart's folder `crds`. By default they are
+                      created, and upgrades replace them.
                     enum:
                     - Skip
                     - Create
@@ -281,7 +285,9 @@ spec:
                         maxItems: 64
                         type: array
                       mode:
-                        description: A mode of drift detection.
+                        description: >-
+                          Whether Flux reverts drift (`enabled`, the default), only records an event
+                          (`warn`), or ignores it (`disabled`).
                         enum:
                         - enabled
                         - warn
@@ -329,7 +335,9 @@ spec:
                     maxItems: 64
                     type: array
                   keep:
-                    description: The kinds of objects that Helm never deletes, such as `Namespace`.
+                    description: >-
+                      The kinds of objects that Helm never deletes, such as `Namespace`. The defaults
+                      `Safe` keep CRDs and Namespaces.
                     items:
                       maxLength: 63
                       minLength: 1
@@ -462,7 +470,7 @@ spec:
               maxUninstalls:
                 description: |-
                   How many Targets may uninstall the workload within an hour, such as `2` or `10%`. If more would, they wait for
-                  `solar-controller confirm-removal`. The default is `--max-uninstalls`, or no limit.
+                  `solar-controller confirm-removal`. The default is 0 with `Safe`, else `--max-uninstalls`, or no limit.
                 nullable: true
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
@@ -593,7 +601,9 @@ spec:
                     - revision
                     type: object
                   firstInstall:
-                    description: How the first revision of a Release reaches its Targets.
+                    description: >-
+                      How the first revision of a Release reaches its Targets; `AtOnce` by default,
+                      and `Staged` with the defaults `Safe`.
                     enum:
                     - AtOnce
                     - Staged
@@ -695,9 +705,9 @@ spec:
                           nullable: true
                           x-kubernetes-int-or-string: true
                         minTargets:
-                          description: >-
-                            The rollout stalls while the stage has fewer Targets. By default, a stage that
-                            never had one is skipped.
+                          description: |-
+                            The rollout stalls while the stage has fewer Targets. By default, a stage that never had one is skipped.
+                            `Safe` gives 1 to a stage with a selector.
                           format: int32
                           maximum: 2147483647.0
                           minimum: 0.0
@@ -708,7 +718,9 @@ spec:
                           maxLength: 63
                           type: string
                         soak:
-                          description: How long to watch the finished stage before going on, such as `30m` or `2d`.
+                          description: |-
+                            How long to watch the finished stage before going on, such as `30m` or `2d`.
+                            `Safe` gives `5m` to a first stage that waits for reports, if another follows.
                           maxLength: 32
                           nullable: true
                           type: string
