@@ -6,8 +6,7 @@ use std::time::Instant;
 
 use serde_json::json;
 use test_bed::{Generation, Registry};
-
-use self::repository::{Repository, config_map, release};
+use test_support::repository::{Repository, config_map, release};
 
 const ROUNDS: usize = 5;
 

@@ -7,8 +7,7 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-
-use self::repository::{Repository, config_map, object, release};
+use test_support::repository::{Repository, config_map, object, release};
 
 const RELEASES: usize = 50;
 const ROUNDS: usize = 5;

@@ -20,8 +20,7 @@ use oci_registry::{Blob, Digest, Endpoint, MANIFEST_MEDIA_TYPE, Reference};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use test_bed::{Generation, Guarded, Registry};
-
-use self::published::{Published, chart};
+use test_support::published::{Published, chart};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_solar-controller");
 const LAYERS: u64 = 8;

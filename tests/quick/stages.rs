@@ -15,8 +15,6 @@ use test_support::fleet::{
 use test_support::scene::{HERE, delete_target, kill_and_start, pass};
 use test_support::{Simulation, on_paused_time, options};
 
-use super::plan;
-
 pub async fn staged(canary: Value, rest: Value) -> Simulation {
     let sim = fleet(&["c-1", "r-1", "r-2"]).await;
     edit(&sim, stages(canary, rest)).await;
@@ -269,7 +267,7 @@ fn a_withdrawn_spec_reaches_no_target_when_the_stages_are_removed() {
 }
 
 /// Undoes a broken spec. Returns the edit that applies it again, without stages.
-async fn undone() -> (Simulation, Value) {
+pub async fn undone() -> (Simulation, Value) {
     let sim = staged(json!({}), json!({})).await;
     edit(&sim, broken(2)).await;
     command(&sim, &["undo"]).await.unwrap();
@@ -307,24 +305,6 @@ fn an_undone_spec_stays_withdrawn_if_the_stages_are_removed_during_a_slow_start(
         kill_and_start(&mut sim, "controller", "controller-2", options());
         pass(Duration::from_mins(2)).await;
         expect(&sim, "Paused", &[1, 1, 1]);
-    });
-}
-
-#[test]
-fn an_undone_spec_reaches_no_target_when_it_is_applied_again_without_stages() {
-    on_paused_time(|| async {
-        let (sim, again) = undone().await;
-        let manifest = plan::web(&sim, &again).to_string();
-        let text = plan::run(&sim, manifest, &[]).await.unwrap().text;
-        assert!(text.contains("Upgrade") && !text.contains("bypasses"), "{text}");
-        edit(&sim, again).await;
-        pass(Duration::from_mins(2)).await;
-        expect(&sim, "Paused", &[1, 1, 1]);
-
-        edit(&sim, replicas(1)).await;
-        pass(MOMENT).await;
-        assert_eq!((&*reason(&sim, "Ready"), &*counts(&sim)), ("Ready", &[1, 1, 1][..]));
-        assert_eq!(release(&sim)["status"]["rollout"], json!(null));
     });
 }
 

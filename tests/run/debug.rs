@@ -6,7 +6,6 @@ use std::net::{SocketAddr, TcpStream};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use http::HeaderMap;
 use kube::api::{Patch, PatchParams};
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb, WatchFault};
@@ -27,7 +26,6 @@ use solar_controller::runtime::threads;
 use solar_core::actor::ActorKey;
 use solar_core::lease::LeaseTimes;
 use solar_core::object::ObjectName;
-use solar_core::protection::COMPONENT_PROTECTION;
 use solar_core::target::{CachedTarget, TARGET};
 use test_support::debug_pages::{ask, get, text};
 use test_support::program::assert_no_secrets;
@@ -54,7 +52,10 @@ fn the_port_serves_the_manual() {
         let runbooks = text(&sim.running, "/debug/docs/troubleshoot.md?format=html").await;
         assert!(runbooks.contains("<h2 id=\"targets-fail\">"), "{runbooks}");
         let former = text(&sim.running, "/debug/docs/exact-rules?format=html").await;
-        assert!(former.contains(" id=\"the-web-page\"") && former.contains("/debug/docs/ui-states"), "{former}");
+        assert!(
+            former.contains(" id=\"the-web-page\"") && former.contains("/debug/docs/ui-states"),
+            "{former}"
+        );
         for path in ["/debug/docs/nothing", "/debug/docstarget", "/debug/docs/../Cargo.toml"] {
             assert_eq!(get(&sim.running, path).await.0, 404, "{path}");
         }

@@ -116,7 +116,9 @@ fn make_image_only_pushes_to_a_registry_that_the_user_names() {
             &format!("IMAGE={image}"),
         ]);
         let output = make.current_dir(root()).output().unwrap();
-        let commands = format!("build --file deploy/Dockerfile --build-arg SOLAR_BUILD_COMMIT=0123abcd --tag {image} .\npush {image}\n");
+        let commands = format!(
+            "build --file deploy/Dockerfile --build-arg SOLAR_BUILD_COMMIT=0123abcd --tag {image} .\npush {image}\n"
+        );
         let expected = (is_pushed, if is_pushed { commands } else { String::new() });
         assert_eq!((output.status.success(), String::from_utf8(output.stdout).unwrap()), expected, "{image}");
     }

@@ -16,6 +16,7 @@ use super::applications::{SCAN, TARGETS, chart, user};
 use super::plan;
 use super::versions::{following, publish, publish_bad, reported, revision};
 use crate::pipeline::mistakes::{add, confirm, having, restart, said, unbind};
+use crate::quick::stages::{expect, undone};
 
 /// Runs a command line of `rollout` or `accept-content`, and returns what it prints.
 async fn run(sim: &Simulation, line: &str) -> Result<String, String> {
@@ -329,5 +330,23 @@ fn an_expedited_revision_skips_the_waits_once_but_no_failure_and_no_check() {
         assert_eq!(reason(&sim, "RolledOut"), "Soaking");
         expedite(&revision(&sim)).await.unwrap();
         assert_eq!((reason(&sim, "RolledOut"), counts(&sim)), ("AwaitingCheck".into(), vec![4, 2]));
+    });
+}
+
+#[test]
+fn an_undone_spec_reaches_no_target_when_it_is_applied_again_without_stages() {
+    on_paused_time(|| async {
+        let (sim, again) = undone().await;
+        let manifest = plan::web(&sim, &again).to_string();
+        let text = plan::run(&sim, manifest, &[]).await.unwrap().text;
+        assert!(text.contains("Upgrade") && !text.contains("bypasses"), "{text}");
+        edit(&sim, again).await;
+        pass(Duration::from_mins(2)).await;
+        expect(&sim, "Paused", &[1, 1, 1]);
+
+        edit(&sim, replicas(1)).await;
+        pass(MOMENT).await;
+        assert_eq!((&*reason(&sim, "Ready"), &*counts(&sim)), ("Ready", &[1, 1, 1][..]));
+        assert_eq!(release(&sim)["status"]["rollout"], json!(null));
     });
 }

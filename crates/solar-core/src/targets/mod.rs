@@ -5,7 +5,7 @@
 //! the actor knows besides the cache, such as recent actions and answers.
 //!
 //! The files at the top have the order of a decision, and the actor's memory. Each folder only uses those below it, which
-//! `tests/architecture.rs` checks.
+//! `tests/quick/architecture.rs` checks.
 //!
 //! | file or folder | contains |
 //! | --- | --- |

@@ -1,8 +1,7 @@
 //! Checks the bytes of charts.
 //!
 //! If a test fails because of an intended change, increase `TEMPLATE_VERSION` in `content.rs` of solar-core, note in
-//! the changelog that all charts are rendered again, and update the files with `UPDATE_GOLDEN=1 cargo test
-//! --workspace --all-features --test golden`.
+//! the changelog that all charts are rendered again, and update the files with `UPDATE_GOLDEN=1 cargo test golden`.
 
 use std::collections::BTreeMap;
 use std::fs;
