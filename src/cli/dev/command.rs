@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Command, FromArgMatches as _};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::ResourceExt as _;
 use kube_embedded::Server;
 use oci_embedded::{Access, Behaviour, RegistryStore};
@@ -179,10 +180,12 @@ impl Stack {
         marks.push(("API and registry", Instant::now()));
         // The server must not answer requests before it knows these kinds.
         let (defined, ports, objects) = std::thread::scope(|scope| {
-            let defining = scope.spawn(|| define_kinds(&server));
+            let defining = scope.spawn(|| define_kinds(&server, solar_api::crds()));
+            let packages = define_kinds(&server, solar_api::package_crds());
             let ports = ports(args, &server, spawner.clone());
             let objects = examples::of_dev(&registry_address);
-            (defining.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)), ports, objects)
+            let defined = defining.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            (defined.and(packages), ports, objects)
         });
         defined?;
         marks.push(("definitions", Instant::now()));
@@ -487,8 +490,8 @@ fn folder_steps(program: &str, registry: &str, login: &std::path::Path) -> Strin
     )
 }
 
-fn define_kinds(server: &Server) -> Result<(), String> {
-    for crd in solar_api::crds().into_iter().chain(solar_api::package_crds()) {
+fn define_kinds(server: &Server, crds: Vec<CustomResourceDefinition>) -> Result<(), String> {
+    for crd in crds {
         server.apply_crd(crd).map_err(|error| format!("the API server refused the CRDs: {error}"))?;
     }
     Ok(())
