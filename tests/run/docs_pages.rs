@@ -188,11 +188,15 @@ fn the_pages_list_every_finalizer_annotation_and_label() {
     assert!(missing.is_empty(), "{missing:?}");
 }
 
-/// The names that follow [`PREFIX`] in a text. Versions of the API, and beginnings of names, are left out.
+/// The names that follow [`PREFIX`] in a text. Versions of the API, beginnings of names and longer paths are left out.
 fn prefixed(text: &str) -> impl Iterator<Item = &str> {
     let names = text.split(PREFIX).skip(1);
-    let names = names.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '-').next());
-    names.filter(|name| !name.is_empty() && !name.starts_with("v1") && !name.ends_with('-'))
+    let names = names.filter_map(|rest| {
+        rest.split(|c: char| !c.is_ascii_alphanumeric() && !matches!(c, '-' | '/')).next()
+    });
+    names.filter(|name| {
+        !name.is_empty() && !name.starts_with("v1") && !name.ends_with('-') && !name.contains('/')
+    })
 }
 
 #[test]
