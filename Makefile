@@ -10,6 +10,8 @@ TARGET_DIR := $(abspath $(or $(CARGO_TARGET_DIR),target))
 EVERYTHING := --workspace --all-features
 # One build serves all tiers and the simulation. PROFILE=release takes a quarter of an hour to build, and runs faster.
 ALL_TIERS := --profile $(or $(PROFILE),optimized) $(EVERYTHING)
+# Build scripts read a variable of this name.
+unexport PROFILE
 TIER = CARGO=$(CARGO) LOG=$(TARGET_DIR)/tmp/$@.log tests/tools/cargo-test.sh $(ALL_TIERS) --no-fail-fast
 tables lint: export CARGO_INCREMENTAL ?= 1
 

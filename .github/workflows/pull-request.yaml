@@ -41,4 +41,4 @@ jobs:
         with:
           path: ~/.cache/solar-controller/tools
           key: tools-${{ hashFiles('tests/tools/build.sh', 'tests/tools/*/go.mod') }}
-      - run: .ci/run
+      - run: CI_TARGET_DIR=$PWD/target .ci/run

@@ -1347,6 +1347,8 @@ fn errors_that_quote_files_stay_out_of_logs_and_debug_pages() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let log = tracing_subscriber::fmt().with_max_level(tracing::Level::TRACE);
         let log = log.with_writer(Arc::new(file.reopen().unwrap())).finish();
+        // With only one subscriber, tracing lets another thread disable a log line for all threads.
+        let _second = tracing::Dispatch::new(tracing_subscriber::registry());
         let _logging = tracing::subscriber::set_default(log);
         let mut scene = Scene::new();
         scene.rendered("web-v1", "web", "set-labels:latest").await;

@@ -98,7 +98,7 @@ pub fn only_the_leader_checks_descriptors(kind: ServerKind) {
         gate.open(&cluster);
     };
     let leader = holder(&cluster);
-    assert_eq!(cluster.health(&second, "/readyz").1, "standby\n");
+    assert_eq!(second.probe("/readyz").1, "standby\n");
     suspend(&first);
     let before = heads();
     cluster.until("the second process takes the lease", Some(&second.log), || {

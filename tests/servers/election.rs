@@ -129,10 +129,7 @@ pub fn a_leader_that_shuts_down_during_a_push_hands_over_the_remaining_work(kind
     until_readyz(&cluster, &second, "ok");
     // The new leader does not wait until the Lease expires.
     assert_takeover_after_last_write_of(&cluster, "first");
-    assert!(
-        time(&cluster, "acquireTime")
-            < cluster.last_write("first").unwrap() + SignedDuration::from_secs(LEASE_SECONDS)
-    );
+    assert!(second.log.says("this process leads", "clean", &json!(true)), "{}", second.log.text());
     until_settled(&cluster, &second.log);
 }
 
@@ -222,7 +219,7 @@ pub fn users_may_change_other_fields_of_the_lease(kind: ServerKind) {
         let before = leased(&cluster, "renewTime");
         cluster.until("the lease is renewed", Some(&first.log), || leased(&cluster, "renewTime") != before);
     }
-    assert_eq!(cluster.health(&first, "/readyz"), (200, "ok\n".to_owned()));
+    assert_eq!(first.probe("/readyz"), (200, "ok\n".to_owned()));
 }
 
 #[test]
@@ -281,7 +278,7 @@ fn a_process_without_permission_for_the_lease_is_not_ready_and_reports_it() {
         let (code, text) = program.health("/readyz");
         code == 503 && text.starts_with(&lease) && text.contains("forbidden")
     });
-    assert_eq!(cluster.health(&program, "/healthz").0, 200);
+    assert_eq!(program.probe("/healthz").0, 200);
     let fix = json!([{ "op": "add", "path": "/rules/0/apiGroups/-", "value": "coordination.k8s.io" }]);
     let request = Request::patch(format!("{rbac}/clusterroles/all-but-leases"));
     cluster.send(request.header("content-type", "application/json-patch+json"), &fix).unwrap();

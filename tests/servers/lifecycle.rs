@@ -54,9 +54,9 @@ pub fn run_renders_reports_metrics_shuts_down_and_continues_after_a_restart(kind
     cluster.until("the process is ready", Some(&program.log), || {
         program.health("/readyz") == (200, "ok\n".to_owned())
     });
-    assert_eq!(cluster.health(&program, "/healthz"), (200, "ok\n".to_owned()));
-    assert_eq!(cluster.health(&program, "/livez").0, 200);
-    assert_eq!(cluster.health(&program, "/metrics").0, 404);
+    assert_eq!(program.probe("/healthz"), (200, "ok\n".to_owned()));
+    assert_eq!(program.probe("/livez").0, 200);
+    assert_eq!(program.probe("/metrics").0, 404);
     let log = program.log.text();
     let line = program.log.started_line().unwrap();
     assert_eq!(line["version"], env!("CARGO_PKG_VERSION"));
@@ -260,12 +260,12 @@ pub fn a_missing_crd_is_reported_and_blocks_only_the_kinds_that_need_it(kind: Se
     });
     // Each namespace is listed separately.
     let says = |text: &str| {
-        let (code, said) = cluster.health(&program, "/readyz");
+        let (code, said) = program.probe("/readyz");
         code == 503 && said == text
     };
     let waits = "Component is not listed yet\nRegistryBinding is not listed yet\n";
     cluster.until("/readyz names both kinds", Some(&program.log), || says(waits));
-    assert_eq!(cluster.health(&program, "/healthz").0, 200);
+    assert_eq!(program.probe("/healthz").0, 200);
     let told = || program.log.text().matches("install the definitions of crds/").count();
     cluster.until("every watch has reported its missing definition", Some(&program.log), || told() == 4);
     for target in cluster.list("targets") {
@@ -299,7 +299,7 @@ pub fn the_first_signal_waits_for_running_reconciles_and_the_second_exits_at_onc
     cluster.until("the process is not ready any more", Some(&program.log), || {
         program.health("/readyz") == (503, "stopping\n".to_owned())
     });
-    assert_eq!(cluster.health(&program, "/healthz").0, 200);
+    assert_eq!(program.probe("/healthz").0, 200);
     assert!(program.ended().is_none());
     program.signal(test_bed::Signal::INT);
     assert_eq!(cluster.exit_code(&mut program), Some(130));

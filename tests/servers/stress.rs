@@ -93,7 +93,7 @@ fn rendering_continues_after_an_outage_of_the_api_server() {
     gate.open(&cluster);
     until_logged(&cluster, &program.log, "a reconcile failed");
     until_logged(&cluster, &program.log, "Connection refused");
-    assert_eq!(cluster.health(&program, "/healthz").0, 200);
+    assert_eq!(program.probe("/healthz").0, 200);
     servers.start_api();
     until_settled(&cluster, &program.log);
     // The API server also fails without etcd.
@@ -317,7 +317,7 @@ fn writes_rejected_by_an_admission_webhook_or_its_outage_are_reported_and_retrie
     webhook.go_away();
     until_logged(&cluster, &program.log, "failed calling webhook");
     assert!(cluster.tags().is_empty() && !cluster.all_ready());
-    assert_eq!(cluster.health(&program, "/healthz").0, 200);
+    assert_eq!(program.probe("/healthz").0, 200);
     webhook.allow();
     until_settled(&cluster, &program.log);
     Webhook::uninstall(&cluster);
@@ -335,7 +335,7 @@ pub fn the_controller_waits_for_missing_crds_and_names_them(kind: ServerKind) {
             && text.contains("Registry is not listed yet\n")
     });
     until_logged(&cluster, &program.log, "install the definitions of crds/");
-    assert_eq!(cluster.health(&program, "/healthz").0, 200);
+    assert_eq!(program.probe("/healthz").0, 200);
     cluster.install_crds();
     cluster.install_examples();
     until_settled(&cluster, &program.log);

@@ -1,4 +1,4 @@
-//! Runs Helm, kustomize and git from blocking code, a few at a time, and words their failures.
+//! Runs Helm, kustomize and git from blocking code, a few at a time, and describes their failures.
 
 use std::time::Duration;
 

@@ -87,6 +87,13 @@ impl Program {
         get(&self.health, path)
     }
 
+    /// Returns the status code and body of `/healthz` and similar paths. Like a kubelet, it allows three attempts, because
+    /// the probe gives the actors less than a second.
+    pub fn probe(&self, path: &str) -> (u16, String) {
+        let has_result = |(code, text): &(u16, String)| *code != 0 && !text.ends_with(" not answer\n");
+        (0..2).map(|_| self.health(path)).find(has_result).unwrap_or_else(|| self.health(path))
+    }
+
     /// The process id.
     pub fn id(&self) -> u32 {
         self.child.id()

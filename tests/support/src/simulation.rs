@@ -174,6 +174,12 @@ pub fn ports(
     }
 }
 
+impl Default for Simulation {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl Simulation {
     /// A controller and empty servers.
     pub fn new() -> Self {

@@ -633,17 +633,6 @@ impl TestCluster {
         program
     }
 
-    /// Returns the status code and body of `/healthz` and similar paths. Asks again if the probe times out, because
-    /// it gives the actors less than a second.
-    pub fn health(&self, program: &Program, path: &str) -> (u16, String) {
-        let mut answer = (0, String::new());
-        self.until("the probe has a result", Some(&program.log), || {
-            answer = program.health(path);
-            answer.0 != 0 && !answer.1.ends_with(" not answer\n")
-        });
-        answer
-    }
-
     /// Waits until the process has ended, and returns its exit code.
     pub fn exit_code(&self, program: &mut Program) -> Option<i32> {
         let log = program.log.clone();

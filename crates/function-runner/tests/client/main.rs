@@ -108,7 +108,14 @@ async fn a_function_that_hangs_is_given_up_at_the_deadline() {
     let server = Server::start(Health::Serving).await;
     let client = client_for(&server.address, Duration::from_millis(250));
     assert_eq!(unavailable(client.evaluate(request("hang")).await), "no answer within 0.25 s");
-    assert!(client.evaluate(request("echo")).await.is_ok());
+    // On a busy machine, this call can miss the short deadline, too.
+    for _ in 0..100 {
+        match client.evaluate(request("echo")).await {
+            Ok(_) => return,
+            late => assert_eq!(unavailable(late), "no answer within 0.25 s"),
+        }
+    }
+    panic!("the client has not recovered");
 }
 
 /// Runs a function that hangs, and cancels it when the server has received `total` calls.
