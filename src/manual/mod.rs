@@ -157,6 +157,9 @@ pub fn read(address: &str) -> Result<String, String> {
 /// # Errors
 /// Names the pages or sections that exist.
 pub fn look_up(wanted: &str) -> Result<String, String> {
+    if ["readme", "index"].contains(&&*name_of(wanted)) {
+        return Ok(contents());
+    }
     read(wanted).or_else(|error| {
         let found = if wanted.contains('#') { Vec::new() } else { search::best(PAGES, wanted) };
         let mut addresses = found.iter().map(|(page, anchor)| join(page.name, anchor));

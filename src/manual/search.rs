@@ -9,7 +9,7 @@ use super::{FIELDS_MARKER, Page, split};
 enum Match {
     /// It is the name of the page, or a kind whose fields the page lists.
     Page,
-    /// It is a heading, or an alert whose runbook has the heading.
+    /// It is a heading, a command, or an alert whose runbook has the heading.
     Heading,
     /// A row of a table explains it as a reason.
     Reason,
@@ -52,7 +52,7 @@ fn matches(page: &Page, wanted: &str) -> Vec<(Match, String)> {
     for heading in &headings {
         let words: Vec<_> = heading.title.split(' ').collect();
         let mut parts = (1..words.len()).flat_map(|length| words.windows(length));
-        if key(&heading.title) == wanted {
+        if key(heading.title.trim_start_matches("solar-controller ")) == wanted {
             found.push((Match::Heading, heading.anchor()));
         } else if parts.any(|part| key(&part.concat()) == wanted) {
             found.push((Match::PartOfHeading, heading.anchor()));
@@ -109,7 +109,8 @@ mod tests {
             | alert | runbook |\n| - | - |\n| `Down`, `Gone` | [x](#limits) |\n| `HeldBack` | |\n| `Slow` | [x](#grants) |\n";
         let reference = "# Reference\n\n<!-- fields: ReferenceGrant -->\n\n## Secrets\n\n## Limits\n\n\
             | name | use |\n| - | - |\n| `spec.maxFailed` | `Rare` |\n| `--stale-grace DURATION` | |\n\n## Ready\n\n\
-            | status | reason |\n| - | - |\n| False | `HeldBack` |\n| True | `HeldBack` |\n\n`maxFailed`\n";
+            | status | reason |\n| - | - |\n| False | `HeldBack` |\n| True | `HeldBack` |\n\n`maxFailed`\n\n\
+            ## When to connect\n\n## solar-controller connect\n";
         let pages = [("rollouts", guide), ("grants", reference)].map(|(name, text)| Page {
             name,
             path: "",
@@ -128,6 +129,7 @@ mod tests {
             ("stale-grace", "grants#limits"),
             ("pull secret", "rollouts#pull-secrets-expire"),
             ("Rare", "rollouts#grants grants#limits"),
+            ("connect", "grants#solar-controller-connect"),
             ("pul", ""),
             ("?", ""),
         ] {

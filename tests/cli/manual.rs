@@ -188,6 +188,7 @@ fn docs_finds_the_section_about_a_word() {
         let found = text(&run(&["docs", word]).stdout);
         assert!(found.starts_with(&manual::read(address).unwrap()), "{word}: {found}");
     }
+    assert_eq!(manual::look_up("docs/README.md"), Ok(manual::contents()));
 }
 
 #[test]
