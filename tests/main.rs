@@ -1,5 +1,7 @@
 //! The tests of the whole controller. The modules `simulated` and `system` are the slower tiers of CONTRIBUTING.md.
 
+#![cfg_attr(not(feature = "all-tests"), allow(dead_code, unused_imports, reason = "the tiers share helpers"))]
+
 mod quick;
 mod supervision;
 

@@ -711,95 +711,6 @@ fn backed_up(mut object: Value, with_status: bool) -> Value {
     object
 }
 
-/// Objects may be restored in any order, with minutes in between.
-#[test]
-fn restoring_a_backup_in_any_order_loses_no_tag_and_pushes_no_existing_chart() {
-    let orders = [
-        ["RenderArtifact", "RenderBinding", "Target"],
-        ["RenderArtifact", "Target", "RenderBinding"],
-        ["RenderBinding", "RenderArtifact", "Target"],
-        ["RenderBinding", "Target", "RenderArtifact"],
-        ["Target", "RenderArtifact", "RenderBinding"],
-        ["Target", "RenderBinding", "RenderArtifact"],
-    ];
-    for order in orders {
-        for with_status in [true, false] {
-            on_paused_time(move || async move {
-                let context = format!("{order:?} with_status={with_status}");
-                let old = ready().await;
-                let tags = old.store.all_tags();
-                let backup: Vec<Value> = ["RenderArtifact", "RenderBinding", "Target"]
-                    .iter()
-                    .flat_map(|kind| old.server.objects(kind).collect::<Vec<_>>())
-                    .map(|object| backed_up(object, with_status))
-                    .collect();
-                old.server.fence("controller");
-                old.store.fence("controller");
-                let (server, _) = test_support::test_servers();
-                let store = old.store.clone();
-                let running = start(&server, &store, options(), "next");
-                let client = server.client("default");
-                let sim = Simulation { server, store, client, running };
-                sim.store.clear_log();
-                install_platform(&sim);
-                let bound = json!({ "targetRef": { "name": "one" }, "releaseRef": { "name": "web" } });
-                sim.server.install(object("ReleaseBinding", "fleet", "one-web", bound)).unwrap();
-                for kind in order {
-                    for object in backup.iter().filter(|object| object["kind"] == kind) {
-                        // Backup tools skip objects that the controller has recreated in the meantime.
-                        let name = object["metadata"]["name"].as_str().unwrap();
-                        if sim.server.get_object(kind, "fleet", name).is_none() {
-                            sim.server.install(object.clone()).unwrap();
-                        }
-                    }
-                    pass(Duration::from_secs(60)).await;
-                }
-                sim.until("the Target is ready", Simulation::all_ready).await;
-                pass(Duration::from_secs(4_000)).await;
-                // The backup has no task for the bootstrap chart. Without it, a version is never reused for
-                // other input, so the chart gets the next version.
-                let bootstraps: Vec<_> =
-                    sim.tags().into_iter().filter(|tag| !tag.starts_with(RELEASE)).collect();
-                let target = sim.server.get_object("Target", "fleet", "one").unwrap();
-                assert_eq!(bootstraps, ["fleet/bootstrap-one:v0.0.2"], "{context}");
-                assert_eq!(
-                    target["status"]["chartURL"],
-                    format!("oci://{REGISTRY}/{}", bootstraps[0]),
-                    "{context}"
-                );
-                assert_eq!(target["status"]["bootstrapVersion"], 2, "{context}");
-                let chart = tag(&sim).unwrap_or_else(|| panic!("{context}: {}", sim.describe()));
-                let key = (RELEASE.to_owned(), chart);
-                assert_eq!(sim.store.all_tags().get(&key), tags.get(&key), "{context}");
-                let harmless = [
-                    RegistryOperation::HeadManifest,
-                    RegistryOperation::GetManifest,
-                    RegistryOperation::Tags,
-                ];
-                let harmful =
-                    |entry: &LogEntry| entry.repository == RELEASE && !harmless.contains(&entry.operation);
-                let log = sim.store.log();
-                assert_eq!(log.iter().find(|entry| harmful(entry)), None, "{context}");
-                // The new version was pushed before the old tag was deleted, once each.
-                let written = |entry: &&LogEntry| {
-                    let writes = [RegistryOperation::PutManifest, RegistryOperation::DeleteTag];
-                    // The first request without credentials is rejected.
-                    let is_done = entry.status.is_some_and(|status| status < 300);
-                    entry.repository == "fleet/bootstrap-one" && writes.contains(&entry.operation) && is_done
-                };
-                let written: Vec<_> =
-                    log.iter().filter(written).map(|it| (it.operation, it.reference.as_str())).collect();
-                let wanted =
-                    [(RegistryOperation::PutManifest, "v0.0.2"), (RegistryOperation::DeleteTag, "v0.0.1")];
-                assert_eq!(written, wanted, "{context}");
-                delete_target(&sim, "one").await;
-                until_all_gone(&sim).await;
-                sim.shut_down().await;
-            });
-        }
-    }
-}
-
 // ---- a user interferes while a tag is being deleted ----
 
 /// What a user does during one request of a cleanup.
@@ -1006,22 +917,122 @@ fn sweep(action: UserAction) {
     panic!("the cleanup never ended");
 }
 
-#[test]
-fn a_binding_created_during_any_request_of_a_cleanup_keeps_the_tag_or_causes_a_warning() {
-    sweep(UserAction::Binds);
-}
+#[cfg(feature = "all-tests")]
+mod simulated {
 
-#[test]
-fn a_binding_created_and_deleted_during_any_request_of_a_cleanup_leaves_no_orphan() {
-    sweep(UserAction::BindsAndUnbinds);
-}
+    use super::*;
 
-#[test]
-fn deleting_a_users_binding_during_any_request_of_a_cleanup_deletes_the_tag() {
-    sweep(UserAction::Unbinds);
-}
+    /// Objects may be restored in any order, with minutes in between.
+    #[test]
+    fn restoring_a_backup_in_any_order_loses_no_tag_and_pushes_no_existing_chart() {
+        let orders = [
+            ["RenderArtifact", "RenderBinding", "Target"],
+            ["RenderArtifact", "Target", "RenderBinding"],
+            ["RenderBinding", "RenderArtifact", "Target"],
+            ["RenderBinding", "Target", "RenderArtifact"],
+            ["Target", "RenderArtifact", "RenderBinding"],
+            ["Target", "RenderBinding", "RenderArtifact"],
+        ];
+        for order in orders {
+            for with_status in [true, false] {
+                on_paused_time(move || async move {
+                    let context = format!("{order:?} with_status={with_status}");
+                    let old = ready().await;
+                    let tags = old.store.all_tags();
+                    let backup: Vec<Value> = ["RenderArtifact", "RenderBinding", "Target"]
+                        .iter()
+                        .flat_map(|kind| old.server.objects(kind).collect::<Vec<_>>())
+                        .map(|object| backed_up(object, with_status))
+                        .collect();
+                    old.server.fence("controller");
+                    old.store.fence("controller");
+                    let (server, _) = test_support::test_servers();
+                    let store = old.store.clone();
+                    let running = start(&server, &store, options(), "next");
+                    let client = server.client("default");
+                    let sim = Simulation { server, store, client, running };
+                    sim.store.clear_log();
+                    install_platform(&sim);
+                    let bound = json!({ "targetRef": { "name": "one" }, "releaseRef": { "name": "web" } });
+                    sim.server.install(object("ReleaseBinding", "fleet", "one-web", bound)).unwrap();
+                    for kind in order {
+                        for object in backup.iter().filter(|object| object["kind"] == kind) {
+                            // Backup tools skip objects that the controller has recreated in the meantime.
+                            let name = object["metadata"]["name"].as_str().unwrap();
+                            if sim.server.get_object(kind, "fleet", name).is_none() {
+                                sim.server.install(object.clone()).unwrap();
+                            }
+                        }
+                        pass(Duration::from_secs(60)).await;
+                    }
+                    sim.until("the Target is ready", Simulation::all_ready).await;
+                    pass(Duration::from_secs(4_000)).await;
+                    // The backup has no task for the bootstrap chart. Without it, a version is never reused for
+                    // other input, so the chart gets the next version.
+                    let bootstraps: Vec<_> =
+                        sim.tags().into_iter().filter(|tag| !tag.starts_with(RELEASE)).collect();
+                    let target = sim.server.get_object("Target", "fleet", "one").unwrap();
+                    assert_eq!(bootstraps, ["fleet/bootstrap-one:v0.0.2"], "{context}");
+                    assert_eq!(
+                        target["status"]["chartURL"],
+                        format!("oci://{REGISTRY}/{}", bootstraps[0]),
+                        "{context}"
+                    );
+                    assert_eq!(target["status"]["bootstrapVersion"], 2, "{context}");
+                    let chart = tag(&sim).unwrap_or_else(|| panic!("{context}: {}", sim.describe()));
+                    let key = (RELEASE.to_owned(), chart);
+                    assert_eq!(sim.store.all_tags().get(&key), tags.get(&key), "{context}");
+                    let harmless = [
+                        RegistryOperation::HeadManifest,
+                        RegistryOperation::GetManifest,
+                        RegistryOperation::Tags,
+                    ];
+                    let harmful = |entry: &LogEntry| {
+                        entry.repository == RELEASE && !harmless.contains(&entry.operation)
+                    };
+                    let log = sim.store.log();
+                    assert_eq!(log.iter().find(|entry| harmful(entry)), None, "{context}");
+                    // The new version was pushed before the old tag was deleted, once each.
+                    let written = |entry: &&LogEntry| {
+                        let writes = [RegistryOperation::PutManifest, RegistryOperation::DeleteTag];
+                        // The first request without credentials is rejected.
+                        let is_done = entry.status.is_some_and(|status| status < 300);
+                        entry.repository == "fleet/bootstrap-one"
+                            && writes.contains(&entry.operation)
+                            && is_done
+                    };
+                    let written: Vec<_> =
+                        log.iter().filter(written).map(|it| (it.operation, it.reference.as_str())).collect();
+                    let wanted = [
+                        (RegistryOperation::PutManifest, "v0.0.2"),
+                        (RegistryOperation::DeleteTag, "v0.0.1"),
+                    ];
+                    assert_eq!(written, wanted, "{context}");
+                    delete_target(&sim, "one").await;
+                    until_all_gone(&sim).await;
+                    sim.shut_down().await;
+                });
+            }
+        }
+    }
 
-#[test]
-fn a_target_bound_during_any_request_of_a_cleanup_gets_its_chart() {
-    sweep(UserAction::BindsATarget);
+    #[test]
+    fn a_binding_created_during_any_request_of_a_cleanup_keeps_the_tag_or_causes_a_warning() {
+        sweep(UserAction::Binds);
+    }
+
+    #[test]
+    fn a_binding_created_and_deleted_during_any_request_of_a_cleanup_leaves_no_orphan() {
+        sweep(UserAction::BindsAndUnbinds);
+    }
+
+    #[test]
+    fn deleting_a_users_binding_during_any_request_of_a_cleanup_deletes_the_tag() {
+        sweep(UserAction::Unbinds);
+    }
+
+    #[test]
+    fn a_target_bound_during_any_request_of_a_cleanup_gets_its_chart() {
+        sweep(UserAction::BindsATarget);
+    }
 }

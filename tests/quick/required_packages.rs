@@ -43,9 +43,17 @@ fn code_of_the_program_uses_each_required_package() {
         .lines()
         .filter_map(|line| Some((line.split(' ').next()?, line[line.find(root)?..].split(')').next()?)))
         .collect();
-    let crates: Vec<(String, PathBuf)> = own
-        .into_iter()
-        .map(|(name, folder)| (tree(&["--package", name, "--depth", "1"]), Path::new(folder).join("src")))
+    let packages = own.keys().flat_map(|name| ["--package", name]);
+    let direct = tree(&packages.chain(["--depth", "1", "--no-dedupe"]).collect::<Vec<_>>());
+    // One paragraph for each crate, which begins with its name.
+    let folder_of = |paragraph: &str| Path::new(own[paragraph.split(' ').next().unwrap()]).join("src");
+    let crates: Vec<(&str, PathBuf)> = direct
+        .split(
+            "
+
+",
+        )
+        .map(|it| (it, folder_of(it)))
         .collect();
     for package in REQUIRED {
         let is_package = |line: &str| line.split(' ').next() == Some(package);

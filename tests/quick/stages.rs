@@ -369,31 +369,6 @@ fn wrong_stages_and_a_refused_revision_leave_the_running_one() {
 }
 
 #[test]
-fn stages_cost_a_target_no_further_request() {
-    on_paused_time(|| async {
-        let names: Vec<_> =
-            (0..60).map(|number| format!("{}-{number}", if number < 5 { 'c' } else { 'r' })).collect();
-        let sim = fleet(&names.iter().map(|name| &**name).collect::<Vec<_>>()).await;
-        let cost = async |count| {
-            sim.server.reset_requests();
-            edit(&sim, replicas(count)).await;
-            assert_eq!(counts(&sim), [count; 60]);
-            // The rounds of the barrier follow the number of batches, and not that of the Targets.
-            let requests = sim.server.requests();
-            requests
-                .iter()
-                .filter(|it| &*it.actor == "controller" && ![Verb::List, Verb::Watch].contains(&it.verb))
-                .count()
-        };
-        pass(MOMENT).await;
-        let plain = cost(2).await;
-        edit(&sim, stages(json!({}), json!({ "batchSize": "25%" }))).await;
-        let staged = cost(3).await;
-        assert!(staged <= plain + 60, "{staged} requests with stages, {plain} without");
-    });
-}
-
-#[test]
 fn a_report_from_before_a_change_and_its_undo_passes_no_gate() {
     on_paused_time(|| async {
         let sim = fleet(&["c-1"]).await;
@@ -404,4 +379,35 @@ fn a_report_from_before_a_change_and_its_undo_passes_no_gate() {
         }
         assert_eq!((&*reason(&sim, "Installed"), &*reason(&sim, "RolledOut")), ("Installing", "Progressing"));
     });
+}
+
+#[cfg(feature = "all-tests")]
+mod simulated {
+
+    use super::*;
+
+    #[test]
+    fn stages_cost_a_target_no_further_request() {
+        on_paused_time(|| async {
+            let names: Vec<_> =
+                (0..60).map(|number| format!("{}-{number}", if number < 5 { 'c' } else { 'r' })).collect();
+            let sim = fleet(&names.iter().map(|name| &**name).collect::<Vec<_>>()).await;
+            let cost = async |count| {
+                sim.server.reset_requests();
+                edit(&sim, replicas(count)).await;
+                assert_eq!(counts(&sim), [count; 60]);
+                // The rounds of the barrier follow the number of batches, and not that of the Targets.
+                let requests = sim.server.requests();
+                requests
+                    .iter()
+                    .filter(|it| &*it.actor == "controller" && ![Verb::List, Verb::Watch].contains(&it.verb))
+                    .count()
+            };
+            pass(MOMENT).await;
+            let plain = cost(2).await;
+            edit(&sim, stages(json!({}), json!({ "batchSize": "25%" }))).await;
+            let staged = cost(3).await;
+            assert!(staged <= plain + 60, "{staged} requests with stages, {plain} without");
+        });
+    }
 }

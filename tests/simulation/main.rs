@@ -7,7 +7,7 @@
 
 #![cfg_attr(
     not(feature = "all-tests"),
-    allow(dead_code, reason = "only the other seeds need traces and flaws")
+    allow(dead_code, reason = "the quick tier uses a part of the stories")
 )]
 
 mod backup;
@@ -24,7 +24,6 @@ mod person;
 mod registries;
 mod reports;
 mod rollouts;
-mod signatures;
 #[cfg(feature = "all-tests")]
 mod simulated;
 mod stale;
@@ -133,7 +132,7 @@ fn slots(seed: u64) -> usize {
 }
 
 #[test]
-fn one_seed_of_each_story_keeps_its_promises() {
-    let failed = all(&Story::ALL, [2].into_iter());
+fn a_seed_of_three_stories_keeps_their_promises() {
+    let failed = all(&[Story::Rollouts, Story::Teams, Story::Stale], [2].into_iter());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }

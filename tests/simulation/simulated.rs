@@ -1,5 +1,7 @@
 //! The known seeds, and the runs of `make sim` and `make digests`.
 
+mod signatures;
+
 use std::process::Command;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};

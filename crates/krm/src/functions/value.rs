@@ -103,14 +103,11 @@ mod tests {
         for at in 0..30 {
             keys.extend(signs.map(|sign| format!("{}{sign}", keys[at])));
         }
-        for a in &keys {
-            for b in &keys {
-                assert_eq!(key_order(a, b), key_order(b, a).reverse(), "{a} {b}");
-                if key_order(a, b).is_lt() {
-                    for c in keys.iter().filter(|c| key_order(b, c).is_lt()) {
-                        assert!(key_order(a, c).is_lt(), "{a} < {b} < {c}");
-                    }
-                }
+        // An order is total if, and only if, it agrees with the positions in some list.
+        keys.sort_by(|a, b| key_order(a, b));
+        for (first, a) in keys.iter().enumerate() {
+            for (second, b) in keys.iter().enumerate() {
+                assert_eq!(key_order(a, b), first.cmp(&second), "{a} {b}");
             }
         }
     }

@@ -6,7 +6,7 @@ use crate::changes::on_change;
 use crate::forms::forms;
 use crate::full::{Full, full};
 use crate::rules::rules;
-use crate::support::{Api, ServerKind, definition, definitions, object, on_both_servers, refusal};
+use crate::support::{Api, ServerKind, definition, definitions, object, refusal};
 
 /// A place in an object.
 #[derive(Clone, Debug)]
@@ -363,6 +363,18 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
     assert_eq!(count, 32);
 }
 
-on_both_servers! {
-    every_rule_of_the_schemas_refuses_invalid_values,
+#[cfg(feature = "all-tests")]
+mod simulated {
+    #[test]
+    fn every_rule_of_the_schemas_refuses_invalid_values() {
+        super::every_rule_of_the_schemas_refuses_invalid_values(super::ServerKind::Embedded);
+    }
+}
+
+#[cfg(feature = "all-tests")]
+mod system {
+    #[test]
+    fn every_rule_of_the_schemas_refuses_invalid_values() {
+        super::every_rule_of_the_schemas_refuses_invalid_values(super::ServerKind::Real);
+    }
 }

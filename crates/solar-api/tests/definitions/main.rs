@@ -1,5 +1,7 @@
 //! The CustomResourceDefinitions on an API server.
 
+#![cfg_attr(not(feature = "all-tests"), allow(dead_code, reason = "the tiers share helpers"))]
+
 mod bounds;
 mod changes;
 mod fields;

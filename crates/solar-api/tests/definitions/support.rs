@@ -153,7 +153,6 @@ pub fn on_embedded(test: impl AsyncFn(Server, Api)) {
 #[derive(Clone, Copy)]
 pub enum ServerKind {
     Embedded,
-    #[cfg_attr(not(feature = "all-tests"), allow(dead_code, reason = "only system tests use it"))]
     Real,
 }
 
