@@ -7,7 +7,7 @@
 
 #![cfg_attr(
     not(feature = "all-tests"),
-    allow(dead_code, reason = "the quick tier uses a part of the stories")
+    allow(dead_code, unused_imports, reason = "the quick tier uses a part of the stories")
 )]
 
 mod backup;
