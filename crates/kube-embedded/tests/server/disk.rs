@@ -7,10 +7,7 @@ use k8s_openapi::{
 };
 use kube::{
     Api,
-    api::{
-        ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams, PostParams,
-        WatchParams,
-    },
+    api::{ApiResource, DeleteParams, DynamicObject, GroupVersionKind, Patch, PatchParams, WatchParams},
 };
 use kube_embedded::{Opened, Server, StorageError};
 use serde_json::{Value, json};
@@ -262,6 +259,8 @@ async fn deleting_a_crd_that_was_applied_twice_deletes_its_objects() {
 mod system {
     use std::io::{BufRead as _, BufReader, Read as _};
     use std::process::{Child, ChildStdout, Command, Stdio};
+
+    use kube::api::PostParams;
 
     use super::*;
 
