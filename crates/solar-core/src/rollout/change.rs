@@ -19,6 +19,8 @@ use crate::values;
 
 /// The value that picks the variant of a chart from `build`.
 const VARIANT: &str = "variant";
+/// The variant of a Target without that value.
+const DEFAULT_VARIANT: &str = "default";
 
 /// Returns whether the revisions of `release` with these `ids` give `target` the same. An unknown revision differs from all others.
 pub fn are_alike(cache: &Cache, release: &ObjectName, ids: &[&str], target: &CachedTarget) -> bool {
@@ -63,6 +65,13 @@ impl CachedRevision {
         }
         let taken: Value = values::from_target(&wanted, &JsonObject::new()).ok()?.remove(VARIANT)?;
         Some(fingerprint(taken))
+    }
+
+    /// Returns a fingerprint of the variant of a Target that picks none, if other Targets may pick one.
+    fn default_variant(&self) -> Option<u64> {
+        let is_overridden = self.layers.overrides.iter().any(|(_, it)| it.get(VARIANT).is_some());
+        let is_taken = self.content.per_cluster.iter().flat_map(|it| &it.rules).any(|it| it.to == VARIANT);
+        (is_overridden || is_taken).then(|| fingerprint(Value::from(DEFAULT_VARIANT)))
     }
 }
 
@@ -140,7 +149,8 @@ impl Step {
             };
             let (before, after) = (leaves(stable), leaves(Some(open)));
             let is_new = stable.is_none_or(|it| !it.has_chart_of(open)) || old.and_then(|it| it.1) != new.1;
-            let variant = new.1.or_else(|| after.get(VARIANT)).filter(|_| is_new);
+            let variant =
+                new.1.or_else(|| after.get(VARIANT)).or_else(|| open.default_variant()).filter(|_| is_new);
             Arc::new(after.since(&before).chain(variant).collect())
         });
         Some(change.clone())
