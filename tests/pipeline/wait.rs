@@ -144,6 +144,18 @@ fn stages_must_be_complete_and_their_exceptions_are_named() {
 }
 
 #[test]
+fn an_excused_target_that_is_suspended_is_named_with_the_command_that_resumes_it() {
+    on_paused_time(|| async {
+        let web = stages(json!({}), json!({ "maxSilent": 1 }));
+        let mut git = Pipeline::new(&["c-1", "r-1", "r-2"], web).await;
+        let suspend = json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: "true" } } });
+        git.edit("r-2", &suspend).merge(0, "No workload").await;
+        let run = git.spec("web", replicas(2)).merge(0, "excused on fleet/r-2: maxSilent").await;
+        git.expect(&run, 0, "`solar-controller resume fleet/r-2`").await;
+    });
+}
+
+#[test]
 fn silence_only_passes_if_it_is_older_than_the_change() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;

@@ -63,6 +63,8 @@ pub(super) struct Mark {
     pub is_content: bool,
     /// Whether it has passed `gate: Rendered`.
     pub is_rendered: bool,
+    /// Whether a suspension keeps the change away. `why` then ends with the command that resumes the Target.
+    pub is_suspended: bool,
 }
 
 fn of_delivery(delivery: &Delivery) -> Found {
@@ -152,10 +154,11 @@ impl Site<'_> {
         if standing == Standing::Absent && !self.target.suspended && self.was_silent(release) {
             standing = Standing::LongSilent;
         }
-        if self.target.suspended && matches!(standing, Standing::Absent | Standing::Failing) {
+        let is_suspended = self.target.suspended && matches!(standing, Standing::Absent | Standing::Failing);
+        if is_suspended {
             why = format!("{why}. To resume the Target, run `solar-controller resume {name}`").into();
         }
-        Some(Mark { standing, why, is_content, is_rendered })
+        Some(Mark { standing, why, is_content, is_rendered, is_suspended })
     }
 
     /// Returns whether new content of `release` gives this Target what it had before the commit. A cluster in contact must have reported that.

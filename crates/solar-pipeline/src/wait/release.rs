@@ -172,8 +172,11 @@ fn count(
     let is_confirmed = marks.values().any(|it| it.standing <= Standing::Removed);
     let mut worst: Option<(&ObjectName, &Mark)> = None;
     for (target, mark) in marks {
+        let excuse = excused.get(target).map(|field| {
+            if mark.is_suspended { format!("{field}. {}", mark.why) } else { (*field).to_owned() }
+        });
         let (tally, why) = match mark.standing {
-            _ if let Some(field) = excused.get(target) => (Tally::Excused, *field),
+            _ if let Some(excuse) = excuse.as_deref() => (Tally::Excused, excuse),
             Standing::Installed => (Tally::Installed, ""),
             Standing::Removed => (Tally::Removed, ""),
             Standing::Unconfirmed => (Tally::NotConfirmed, "The cluster has never reported"),
@@ -280,6 +283,7 @@ mod tests {
                 why: "".into(),
                 is_content: true,
                 is_rendered: false,
+                is_suspended: false,
             });
             let marks = ["a", "b"].map(|it| ObjectName::new("n", it)).into_iter().zip(marks).collect();
             let found =
