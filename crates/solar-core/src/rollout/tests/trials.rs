@@ -188,6 +188,49 @@ fn a_restart_begins_no_trial_but_an_untried_change_in_a_passed_stage_does() {
 }
 
 #[test]
+fn a_rollout_from_a_controller_without_trials_completes_and_repeats_no_stage() {
+    let stored = |stages: &Stages, stage: &str, cursor: &str, [canary, rest]: [&str; 2]| {
+        let state = json!({
+            "phase": "Staged", "revision": "new", "stable": "old", "release": "n/web", "stagesHash": stages.hash,
+            "stage": stage, "cursor": cursor, "batchTime": "1970-01-01T00:00:00Z",
+            "soakTime": (stage == "canary").then_some("1970-01-01T00:00:00Z"),
+            "records": [
+                { "name": "canary", "phase": canary, "targets": ["n/a"] },
+                { "name": "rest", "phase": rest, "targets": ["n/b"] },
+            ],
+        });
+        serde_json::from_value::<RolloutStatus>(state).unwrap()
+    };
+    let (stages, manual) = (soaking(json!({})), soaking(json!({ "approval": "Manual" })));
+    go_on(
+        &stages,
+        stored(&stages, "canary", "n/a", ["Started", "Waiting"]),
+        &[
+            (99, "d1 w1w1", "Soaking canary"),
+            (100, "d1 w1w1", "Progressing rest +bc"),
+            (101, "d1 d1d1", "Complete"),
+        ],
+    );
+    // That controller has also given the revision to a canary that it does not change.
+    go_on(
+        &stages,
+        stored(&stages, "canary", "n/a", ["Passed", "Waiting"]),
+        &[
+            (200, "d w1w1w1", "Progressing rest +b"),
+            (201, "d d1w1w1", "Soaking rest"),
+            (301, "d d1w1w1", "Progressing rest +cd"),
+            (302, "d d1d1d1", "Complete"),
+        ],
+    );
+    go_on(
+        &manual,
+        stored(&manual, "rest", "n/b", ["Passed", "Started"]),
+        &[(200, "d d1w1w1", "Progressing rest +cd"), (201, "d d1d1d1", "Complete")],
+    );
+    go_on(&manual, stored(&manual, "canary", "n/a", ["Passed", "Waiting"]), &[(200, "d1 ==", "Complete")]);
+}
+
+#[test]
 fn a_stage_without_a_changed_target_proves_nothing() {
     let stages = plain(json!({}), json!({ "approval": "Manual" }));
     for (fleet, expected) in [("d1 w1", 1), ("= w1", 0), ("d w1", 0), ("d w", 1)] {
