@@ -73,6 +73,8 @@ pub const SOURCE_REPOSITORY_ANNOTATION: &str = "solar.opendefense.cloud/source-r
 pub const SOURCE_FOLDER_ANNOTATION: &str = "solar.opendefense.cloud/source-folder";
 /// Beside [`SOURCE_FOLDER_ANNOTATION`]: the file with the Release.
 pub const SOURCE_FILE_ANNOTATION: &str = "solar.opendefense.cloud/source-file";
+/// On a Release from `build` with variants, and on its revision: JSON with a number for each name. Names of one folder have the same.
+pub const SOURCE_VARIANTS_ANNOTATION: &str = "solar.opendefense.cloud/source-variants";
 /// On an object from `apply`: the name of its set.
 pub const SET_LABEL: &str = "solar.opendefense.cloud/set";
 /// Beside [`SET_LABEL`]: the set, and hashes of the manifest that was applied last.

@@ -203,6 +203,16 @@ pub(crate) fn variants(
     if errors.is_empty() { Ok(variants) } else { Err(errors.join("; ")) }
 }
 
+/// Returns JSON with a number for the folder of each variant. It tells a rollout which Targets run the same one.
+pub(crate) fn numbered(variants: &BTreeMap<String, PathBuf>) -> String {
+    let (mut numbers, mut names) = (BTreeMap::new(), serde_json::Map::new());
+    for (name, folder) in variants {
+        let next = numbers.len();
+        names.insert(name.clone(), Value::from(*numbers.entry(folder).or_insert(next)));
+    }
+    Value::from(names).to_string()
+}
+
 /// Returns the folders that `pattern` matches below `folder`, by the name of the folder that its `*` matches.
 fn matching(
     context: &Context<'_>,
@@ -233,6 +243,13 @@ fn matching(
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn the_names_of_one_folder_have_one_number() {
+        let variants =
+            [("a", "x"), ("b", "y"), ("c", "x")].map(|(name, path)| (name.to_owned(), path.into()));
+        assert_eq!(super::numbered(&variants.into()), r#"{"a":0,"b":1,"c":0}"#);
+    }
+
     #[test]
     fn a_pattern_has_one_star() {
         for (pattern, expected) in [

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION};
+use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION, SOURCE_VARIANTS_ANNOTATION};
 use solar_api::{JsonObject, ReleaseSpec};
 use solar_core::values::PerCluster;
 
@@ -274,6 +274,8 @@ impl Request {
             added.push((SOURCE_FOLDER_ANNOTATION, context.root.show(folder)));
             added.extend(self.recorded_file.clone().map(|file| (SOURCE_FILE_ANNOTATION, file)));
         }
+        let variants = self.recipe.as_ref().and_then(|it| it.objects.as_ref()?.variants.as_ref());
+        added.extend(variants.map(|it| (SOURCE_VARIANTS_ANNOTATION, folder::numbered(it))));
         for (key, text) in added {
             let annotations = &mut self.object["metadata"]["annotations"];
             if !annotations.is_object() && !annotations.is_null() {

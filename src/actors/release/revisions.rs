@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use solar_api::names::{
     RANGE_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
+    SOURCE_VARIANTS_ANNOTATION,
 };
 use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask};
 use solar_core::component_version::CachedComponentVersion;
@@ -17,8 +18,12 @@ use crate::adapters::kubernetes::{ApiError, Problem};
 use crate::adapters::memory::Reservation;
 
 /// The annotations of `build` that a revision keeps.
-const OF_COMMIT: [&str; 3] =
-    [SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION];
+const OF_BUILD: [&str; 4] = [
+    SOURCE_COMMIT_ANNOTATION,
+    SOURCE_SUBJECT_ANNOTATION,
+    SOURCE_REPOSITORY_ANNOTATION,
+    SOURCE_VARIANTS_ANNOTATION,
+];
 
 type Annotations = BTreeMap<String, String>;
 
@@ -125,7 +130,7 @@ async fn live(
             |key: &&str| Some(((*key).to_owned(), whole.metadata.annotations.as_ref()?.get(*key)?.clone()));
         let range = whole.spec.chart.as_ref().filter(|it| *it.version != *version.tag);
         let range = range.map(|it| (RANGE_ANNOTATION.to_owned(), it.version.clone()));
-        Ok((spec, OF_COMMIT.iter().filter_map(recorded).chain(range).collect()))
+        Ok((spec, OF_BUILD.iter().filter_map(recorded).chain(range).collect()))
     } else {
         Err(Failure::Halt(Halt::Storing(wanted)))
     }

@@ -16,6 +16,7 @@ use crate::interner::Interner;
 use crate::object::{Meta, ObjectName, annotation, creation_time};
 use crate::packed::Packed;
 use crate::render_task::{InstalledRelease, overlooks_kinds};
+use crate::rollout::variants::Variants;
 use crate::rollout::{CachedRollout, has_rollout, is_decided};
 use crate::table::{CachedObject, IndexKey};
 
@@ -53,6 +54,8 @@ pub struct CachedRelease {
     pub allowed_empty: Option<Box<str>>,
     /// The commit that `build` has read last.
     pub commit: Option<Box<str>>,
+    /// The variants that `build` has found in its folder.
+    pub variants: Variants,
     /// `spec.maxUninstalls` as text.
     pub max_uninstalls: Option<Box<str>>,
     /// Priority; the highest wins.
@@ -140,6 +143,7 @@ impl From<&api::Release> for CachedRelease {
             accepted_restore: annotation(&release.metadata, api::names::ACCEPT_RESTORE_ANNOTATION),
             allowed_empty: annotation(&release.metadata, api::names::ALLOW_EMPTY_ANNOTATION),
             commit: annotation(&release.metadata, api::names::SOURCE_COMMIT_ANNOTATION),
+            variants: Variants::of(&release.metadata),
             max_uninstalls: spec.max_uninstalls.as_ref().map(|limit| match limit {
                 IntOrString::Int(count) => count.to_string().into(),
                 IntOrString::String(text) => fit(text, 32).into(),

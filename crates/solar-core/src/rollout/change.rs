@@ -9,6 +9,7 @@ use solar_api::{JsonObject, TargetValues};
 
 use super::leaves::{Layers, Leaves, fingerprint};
 use super::revision::{self, CachedRevision};
+use super::variants::Variants;
 use crate::cache::Cache;
 use crate::delivery::Seen;
 use crate::hash::PayloadHash;
@@ -19,8 +20,6 @@ use crate::values;
 
 /// The value that picks the variant of a chart from `build`.
 const VARIANT: &str = "variant";
-/// The variant of a Target without that value.
-const DEFAULT_VARIANT: &str = "default";
 
 /// Returns whether the revisions of `release` with these `ids` give `target` the same. An unknown revision differs from all others.
 pub fn are_alike(cache: &Cache, release: &ObjectName, ids: &[&str], target: &CachedTarget) -> bool {
@@ -52,7 +51,7 @@ impl CachedRevision {
     /// Returns a fingerprint of the variant, if `target` or its cluster picks that.
     ///
     /// The cache has neither userdata nor the objects of clusters. For these, each `stage` is taken to have its own variant.
-    fn variant_from(&self, target: &CachedTarget, stage: usize) -> Option<u64> {
+    fn variant_from(&self, target: &CachedTarget, stage: usize, variants: &Variants) -> Option<u64> {
         let mut references = self.content.settings().values_from.iter();
         if references.any(|it| it.target_path.as_deref() == Some(VARIANT)) {
             return Some(fingerprint(stage));
@@ -64,14 +63,14 @@ impl CachedRevision {
             return Some(fingerprint(stage));
         }
         let taken: Value = values::from_target(&wanted, &JsonObject::new()).ok()?.remove(VARIANT)?;
-        Some(fingerprint(taken))
+        Some(variants.resolve(fingerprint(taken)))
     }
 
-    /// Returns a fingerprint of the variant of a Target that picks none, if other Targets may pick one.
+    /// Returns a fingerprint of the name of the variant for a Target that picks none, if other Targets may pick one.
     fn default_variant(&self) -> Option<u64> {
         let is_overridden = self.layers.overrides.iter().any(|(_, it)| it.get(VARIANT).is_some());
         let is_taken = self.content.per_cluster.iter().flat_map(|it| &it.rules).any(|it| it.to == VARIANT);
-        (is_overridden || is_taken).then(|| fingerprint(Value::from(DEFAULT_VARIANT)))
+        (is_overridden || is_taken).then(Variants::default_name)
     }
 }
 
@@ -140,8 +139,9 @@ impl Step {
         if stable.is_some_and(|it| it.is_like(open, target)) {
             return None;
         }
-        let input =
-            |it: &CachedRevision| (it.content.values_for(&target.labels).0, it.variant_from(target, stage));
+        let input = |it: &CachedRevision| {
+            (it.content.values_for(&target.labels).0, it.variant_from(target, stage, &open.variants))
+        };
         let change = self.known.entry((stable.map(input), input(open))).or_insert_with_key(|(old, new)| {
             let has_overrides = stable.into_iter().chain([open]).any(|it| !it.layers.overrides.is_empty());
             let leaves = |it: Option<&CachedRevision>| {
@@ -149,8 +149,8 @@ impl Step {
             };
             let (before, after) = (leaves(stable), leaves(Some(open)));
             let is_new = stable.is_none_or(|it| !it.has_chart_of(open)) || old.and_then(|it| it.1) != new.1;
-            let variant =
-                new.1.or_else(|| after.get(VARIANT)).or_else(|| open.default_variant()).filter(|_| is_new);
+            let written = || after.get(VARIANT).or_else(|| open.default_variant());
+            let variant = new.1.or_else(|| Some(open.variants.resolve(written()?))).filter(|_| is_new);
             Arc::new(after.since(&before).chain(variant).collect())
         });
         Some(change.clone())

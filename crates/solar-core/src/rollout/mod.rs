@@ -48,6 +48,7 @@ mod tally;
 mod tests;
 mod trial;
 mod untried;
+pub(crate) mod variants;
 mod window;
 
 pub use advance::{APPLIED_AGAIN, Decision, Handout, advance};

@@ -7,6 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api as api;
 
 use super::leaves::Layers;
+use super::variants::Variants;
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::condition::{MAX_NOTE, fit_text};
@@ -46,6 +47,7 @@ pub struct CachedRevision {
     /// What the Release installed at that time.
     pub content: Content,
     pub(super) layers: Layers,
+    pub(super) variants: Variants,
     /// The version that `spec.chart` stood for.
     pub chosen: Option<Box<str>>,
     /// The ComponentVersion as it was.
@@ -70,6 +72,7 @@ impl CachedRevision {
             id,
             content: release.content.clone(),
             layers: Layers::of(spec),
+            variants: release.variants.clone(),
             chosen: release.chart.as_ref().map(|_| version.tag.clone()),
             version,
         }
@@ -165,6 +168,7 @@ impl From<&api::ReleaseRevision> for CachedRevision {
             chosen: revision.spec.chart.as_ref().map(|chart| chart.version.as_str().into()),
             content,
             layers: Layers::of(&release.spec),
+            variants: Variants::of(&revision.metadata),
             version: Arc::new(version),
             meta,
         }

@@ -8,7 +8,7 @@ use super::*;
 use crate::target::CachedTarget;
 
 /// Returns a revision from words: `KEY=VALUE`, `RING:KEY=VALUE` for an override, `KEY<SOURCE` for a value from the Target,
-/// `@TAG` for the chart, and `slow` for a setting.
+/// `@TAG` for the chart, `NAME#NUMBER` for a variant that `build` has listed, and `slow` for a setting.
 pub(super) fn revision(words: &str) -> Arc<CachedRevision> {
     let mut spec = json!({
         "releaseRef": { "name": "web" }, "componentVersionRef": { "name": "web" }, "componentRef": { "name": "web" },
@@ -19,8 +19,12 @@ pub(super) fn revision(words: &str) -> Arc<CachedRevision> {
         let (path, value) = word.split_once('=').unwrap();
         *path.split('.').fold(values, |it, key| &mut it[key]) = value.into();
     };
+    let mut variants = json!({});
     for word in words.split_whitespace() {
         match word {
+            _ if let Some((name, folder)) = word.split_once('#') => {
+                variants[name] = folder.parse::<u8>().unwrap().into();
+            }
             "slow" => spec["helm"] = json!({ "timeout": "1h" }),
             _ if let Some(tag) = word.strip_prefix('@') => spec["resources"]["chart"]["tag"] = tag.into(),
             _ if let Some((to, from)) = word.split_once('<') => {
@@ -37,6 +41,8 @@ pub(super) fn revision(words: &str) -> Arc<CachedRevision> {
     let spec = serde_json::from_value(spec).unwrap();
     let mut revision = solar_api::ReleaseRevision::new(&format!("web-{}", id_of_spec("n", &spec)), spec);
     revision.metadata.namespace = Some("n".into());
+    revision.metadata.annotations =
+        Some([(solar_api::names::SOURCE_VARIANTS_ANNOTATION.to_owned(), variants.to_string())].into());
     Arc::new(CachedRevision::from(&revision))
 }
 
@@ -106,6 +112,11 @@ fn a_value_or_a_variant_that_no_earlier_target_gets_goes_to_one_target_first() {
         ("us:variant=y", "us:variant=y @2", "us1"),
         ("variant<labels.ring", "variant<labels.ring @2", "eu1 us1"),
         ("variant<labels.ring", "variant<labels.ring a=1", ""),
+        ("variant<name", "variant<name @2", ""),
+        ("variant<name", "variant<name @2 canary1#0 default#1", "eu1"),
+        ("variant<name", "variant<name a=1 canary1#0 default#1", ""),
+        ("variant<name", "variant<name @2 solo1#0 default#1", ""),
+        ("variant<name", "variant<name @2 us1#0 us2#0 default#1", "us1"),
         ("variant<userdata.size", "variant<userdata.size @2", "eu1"),
         ("host<labels.ring", "host<labels.ring @2", ""),
     ] {
