@@ -46,7 +46,7 @@ parts_of() { # module
     etcd) unless_given etcd ;;
     kubernetes) unless_given kube-apiserver kubectl kube-controller-manager ;;
     registry) echo helm registry ;;
-    flux) echo source-controller source-controller-crds ;;
+    flux) echo source-controller source-controller-crds kustomize-controller kustomize-controller-crds sops age-keygen ;;
     crds) echo helm-controller-crds ;;
     crane | oauth2-proxy | kustomize) echo "$1" ;;
     esac
@@ -101,10 +101,12 @@ make_part() { # part target
     crane) go_build "$2" github.com/google/go-containerregistry/cmd/crane ;;
     kustomize) go_build "$2" sigs.k8s.io/kustomize/kustomize/v5 ;;
     oauth2-proxy) go_build "$2" github.com/oauth2-proxy/oauth2-proxy/v7 ;;
-    source-controller) go_build "$2" github.com/fluxcd/source-controller ;;
-    source-controller-crds)
+    sops) go_build "$2" github.com/getsops/sops/v3/cmd/sops ;;
+    age-keygen) go_build "$2" filippo.io/age/cmd/age-keygen ;;
+    source-controller | kustomize-controller) go_build "$2" "github.com/fluxcd/$1" ;;
+    source-controller-crds | kustomize-controller-crds)
         local source
-        source=$(source_of github.com/fluxcd/source-controller)
+        source=$(source_of "github.com/fluxcd/${1%-crds}")
         mkdir "$2" && cp "$source"/config/crd/bases/*.yaml "$2" && chmod -R u+w "$2"
         ;;
     helm-controller-crds)

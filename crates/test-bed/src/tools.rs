@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The programs that [`tool`] can find, besides `jq`, `kustomize`, `prometheus`, `prometheus-alertmanager` and the optional `helm-controller`.
+/// The programs that [`tool`] can find, besides `jq`, `kustomize`, `prometheus`, `prometheus-alertmanager`, those for SOPS, and the
+/// optional `helm-controller`.
 pub const PROGRAMS: [&str; 14] = [
     "etcd",
     "kube-apiserver",
@@ -36,6 +37,9 @@ const INSTALLED: [&str; 10] = [
     "bwrap",
 ];
 
+/// The programs that encrypt and decrypt Secrets.
+const FOR_SOPS: [&str; 3] = ["age-keygen", "kustomize-controller", "sops"];
+
 /// The program that may also be missing in CI: it is neither a Go module nor a Debian package.
 const OPTIONAL: &str = "helm-controller";
 
@@ -63,7 +67,7 @@ fn find(part: &str) -> Option<PathBuf> {
 /// # Panics
 /// With `CI=true`, if a program other than helm-controller is missing.
 pub fn tool(name: &str) -> Option<PathBuf> {
-    assert!(PROGRAMS.contains(&name) || INSTALLED.contains(&name), "{name} is not in PROGRAMS");
+    assert!([&PROGRAMS[..], &INSTALLED, &FOR_SOPS].concat().contains(&name), "{name} is not in PROGRAMS");
     find_or_skip(name)
 }
 
@@ -82,13 +86,13 @@ pub fn shared<T>(servers: &OnceLock<Option<T>>, start: impl FnOnce() -> Option<T
     servers
 }
 
-/// Returns the files with the CustomResourceDefinitions of Flux's source-controller and helm-controller.
+/// Returns the files with the CustomResourceDefinitions of Flux's source-controller, helm-controller and kustomize-controller.
 ///
 /// # Panics
 /// With `CI=true`, if they are missing.
 pub fn crds_of_flux() -> Option<Vec<PathBuf>> {
     let mut files = Vec::new();
-    for part in ["source-controller-crds", "helm-controller-crds"] {
+    for part in ["source-controller-crds", "helm-controller-crds", "kustomize-controller-crds"] {
         let entries = std::fs::read_dir(find_or_skip(part)?).expect("a readable folder");
         files.extend(entries.map(|entry| entry.expect("an entry").path()));
     }
