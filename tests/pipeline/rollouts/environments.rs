@@ -130,6 +130,27 @@ fn plan_and_the_rollout_name_the_undone_revision_whose_chart_or_values_return() 
 }
 
 #[test]
+fn a_suspended_target_that_has_only_missed_stable_revisions_holds_up_no_edit() {
+    // Without the first edit, the last one returns to the very revision that the suspended Target has.
+    for (first, ring, budget, edited) in
+        [(2, "r", json!(1), [2, 3, 1]), (2, "c", json!("50%"), [3, 2, 1]), (1, "c", json!(0), [3, 1, 1])]
+    {
+        on_paused_time(move || {
+            let rest = json!({ "maxSilent": budget });
+            async move {
+                let sim = staged(json!({}), rest).await;
+                run(&sim, "suspend fleet/r-2").await.unwrap();
+                edit(&sim, replicas(first)).await;
+                edit(&sim, only_for(ring, &replicas(3))).await;
+                expect(&sim, "Complete", &edited);
+                edit(&sim, json!({ "overrides": null })).await;
+                expect(&sim, "Complete", &[first, first, 1]);
+            }
+        });
+    }
+}
+
+#[test]
 fn an_undo_names_the_suspended_target_that_it_misses_and_its_failure_stays() {
     on_paused_time(|| async {
         let sim = staged(json!({}), json!({})).await;

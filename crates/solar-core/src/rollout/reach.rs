@@ -47,6 +47,10 @@ impl Reach {
         own == other
     }
 
+    pub fn stable(&self) -> Option<Arc<CachedRevision>> {
+        self.step.stable.clone()
+    }
+
     /// Returns whether the revision that `target` keeps gives it something else than the stable one.
     pub fn is_exposed(&self, target: &CachedTarget, keeps: &CachedRevision) -> bool {
         self.step.stable.as_ref().is_none_or(|it| !it.is_like(keeps, target))

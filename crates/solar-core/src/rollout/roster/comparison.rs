@@ -43,9 +43,16 @@ impl Roster {
         let has_batch = members.is_done(name)
             || matches!(members.all.get(name), Some(Position::Open(..)))
             || self.basis.content.as_ref().is_some_and(|it| self.handed.allows(it, &target.meta));
-        let entry = rollout::installed(cache, release, name)
-            .filter(|it| !has_batch && !it.presence().has_begun_removal());
-        let keeps = entry.and_then(|it| rollout::find(cache, it.revision.as_ref()?));
+        let entry = rollout::installed(cache, release, name).filter(|it| !it.presence().has_begun_removal());
+        let has = entry.and_then(|it| rollout::find(cache, it.revision.as_ref()?));
+        // An absent Target that has only missed stable revisions has tried nothing, and catches up without this rollout.
+        let is_absent = target.suspended || matches!(members.all.get(name), Some(Position::Absent(_)));
+        let state = cache.releases.get(release).and_then(|it| it.rollout_state());
+        let due = reach.stable().filter(|stable| {
+            let was_stable = |id: &str| state.is_some_and(|state| rollout::was_stable(state, id));
+            is_absent && has.is_some_and(|it| it.created < stable.created || was_stable(it.id()))
+        });
+        let keeps = due.as_ref().or(has.filter(|_| !has_batch));
         let fitness = Fitness::of(delivery);
         let abandoned = keeps.filter(|it| reach.is_exposed(target, it));
         let fitness = abandoned.map_or(fitness, |it| fitness.exposed(cache, target, it));
