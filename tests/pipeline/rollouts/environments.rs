@@ -242,6 +242,10 @@ fn a_change_that_removes_all_workloads_fails_across_a_restart_until_it_is_allowe
             sim.patch("releases", "fleet", "web", patch).await;
             pass(MOMENT).await;
             assert_eq!(reason(&sim, "Installed"), "UpToDate");
+            let patch = json!({ "metadata": { "annotations": { ALLOW_EMPTY_ANNOTATION: null } } });
+            sim.patch("releases", "fleet", "web", patch).await;
+            pass(MOMENT).await;
+            assert_eq!(reason(&sim, "Installed"), "UpToDate");
             edit(&sim, replicas(3)).await;
             assert_eq!(reason(&sim, "Installed"), "UpToDate");
         });

@@ -46,7 +46,11 @@ impl Triggers for CachedRelease {
             wake_passed(cache, old.and_then(|old| old.rollout.as_deref()), new, to);
         }
         if let Some((old, new)) = old.zip(new) {
-            if old.allowed_empty != new.allowed_empty {
+            // Targets forget their workloads once the allowed revision is stable. Those that have it get no other news then.
+            let is_settled = |it: &Self| {
+                it.rollout_state().is_some_and(|state| it.allowed_empty.as_deref() == Some(&*state.stable))
+            };
+            if old.allowed_empty != new.allowed_empty || is_settled(old) != is_settled(new) {
                 targets_of_release(cache, &name, to);
             }
             wake_for_dependents(cache, old, new, to);
