@@ -97,6 +97,7 @@ fn a_failure_on_a_target_that_overrides_the_edited_value_is_a_note() {
         pass(Duration::from_mins(2)).await;
         git.spec("web", replicas(2)).merge(0, "unrelated failure on Target fleet/c-1").await;
         assert_eq!(counts(&git.sim), [7, 2]);
+        git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 1, "fleet/c-1").await;
     });
 }
 

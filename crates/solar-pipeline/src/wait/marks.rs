@@ -165,6 +165,8 @@ impl Site<'_> {
     fn is_unchanged(&self, release: &ObjectName, ways: &Ways) -> bool {
         let (cache, name) = (self.view.cache(), &self.target.meta.name);
         let compare = || {
+            // A Release that is named has no commit, and is followed on all its Targets.
+            let began = self.view.subject.time?;
             let cached = cache.releases.get(release)?;
             let (state, wanted) = (cached.rollout_state()?, self.view.wanted(cached)?);
             let before = match state.phase {
@@ -183,7 +185,7 @@ impl Site<'_> {
             });
             // A later revision may be that of this very commit.
             Some(
-                created(before)? < self.view.began(release).as_second()
+                created(before)? < began.as_second()
                     && rollout::are_alike(cache, release, &ids, self.target)
                     && (is_reported || self.was_silent(release)),
             )
