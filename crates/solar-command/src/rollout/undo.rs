@@ -73,7 +73,9 @@ fn destination<'a>(
             "its previous revision {id} was withdrawn later: to send it to all Targets anyway, add --to-revision {id}"
         ));
     }
-    let is_untouched = |revision: &str| revision != id && revision != state.revision;
+    // A Target with an earlier stable revision, such as a suspended one, gets the stable one with or without the undo.
+    let is_late = |revision: &str| id == state.stable && rollout::was_stable(state, revision);
+    let is_untouched = |revision: &str| revision != id && revision != state.revision && !is_late(revision);
     if to.is_none() && state.revisions.iter().any(|it| is_untouched(&it.revision)) {
         let counts: Vec<_> =
             state.revisions.iter().map(|it| format!("{} on {}", it.revision, targets(it.targets))).collect();
@@ -424,6 +426,7 @@ mod tests {
         for (revisions, to, now, expected) in [
             (&["open", "stable"][..], None, false, Ok("stable")),
             (&["open", "other"], None, false, Err("open on 1 Target, other on 1 Target")),
+            (&["open", "oldest"], None, false, Ok("stable")),
             (&["open", "other"], Some("other"), false, Ok("other")),
             (&["open", "other"], Some("other"), true, Err("--now needs")),
             (&["open", "stable"], Some("oldest"), true, Ok("oldest")),
