@@ -120,10 +120,19 @@ pub(crate) fn lost_in_text(text: &str) -> BTreeSet<String> {
     let mut lost = BTreeSet::new();
     for document in text.split("\n---") {
         let lines = || document.lines().filter(|line| !line.trim_start().starts_with('#'));
-        for (key, value) in lines().flat_map(marks_in_line) {
+        let marks: Vec<_> = lines().flat_map(marks_in_line).collect();
+        let kept = lines().filter(|line| line.contains(POLICY)).count();
+        // One document of values may protect several objects, and each needs Helm's annotation.
+        let protected_by = |wanted: &str| {
+            marks
+                .iter()
+                .filter(|(key, value)| *key == wanted && effects(key, value).contains(&Effect::Keep))
+                .count()
+        };
+        for &(key, value) in &marks {
             lost.extend(effects(key, value).into_iter().filter_map(|effect| match effect {
                 Effect::Lost(what) => Some(what),
-                Effect::Keep if lines().any(|it| it.contains(POLICY)) => None,
+                Effect::Keep if protected_by(key) <= kept => None,
                 Effect::Keep => Some(format!(
                     "has {key}, which does not stop Helm from deleting the object: add `{POLICY}: keep`"
                 )),
@@ -204,6 +213,16 @@ mod tests {
                 "does not stop Helm",
             ),
             (format!("{{{FLUX}prune: disabled, {POLICY}: keep}}"), ""),
+            (
+                format!(
+                    "{FLUX}prune: disabled\n{ARGO}sync-options: Prune=false,Delete=false\n{POLICY}: keep"
+                ),
+                "",
+            ),
+            (
+                format!("a: {{{FLUX}prune: disabled, {POLICY}: keep}}\nb: {{{FLUX}prune: disabled}}"),
+                "does not stop Helm",
+            ),
             (format!("{ARGO}sync-options: {{{{ .Values.a }}}}"), UNKNOWN),
             (format!("# {ARGO}hook: PreSync\nlink.{ARGO}a: b\napiVersion: {FLUX}v1"), ""),
         ] {

@@ -92,6 +92,17 @@ fn an_ignore_file_gets_a_warning_until_the_release_asks_for_it() {
 }
 
 #[test]
+fn protection_in_the_values_of_a_subchart_gets_a_warning() {
+    let Some(team) = Team::new() else { return };
+    team.chart("chart", "chart", "");
+    team.chart("chart/charts/db", "db", "");
+    team.write("chart/charts/db/values.yaml", "annotations: {argocd.argoproj.io/sync-options: Prune=false}");
+    team.name("chart", "chart", json!({}));
+    let said = team.build().1;
+    assert!(said.contains("chart/charts/db/values.yaml has argocd.argoproj.io/sync-options"), "{said}");
+}
+
+#[test]
 fn a_map_names_variants_and_what_cannot_be_translated_gets_a_warning() {
     let Some(team) = Team::new() else { return };
     let protection = json!({ "argocd.argoproj.io/sync-options": "Prune=false" });

@@ -78,7 +78,7 @@ pub(crate) fn files(
         if is_literal && may_have_objects(path) {
             errors.extend(input::check_separators(&text).err().map(|why| format!("{shown}/{path}: {why}")));
         }
-        if path == "values.yaml" || path.split('/').any(|part| part == "templates") {
+        if path.split('/').any(|part| part == "templates" || part == "values.yaml") {
             for doubt in annotations::lost_in_text(&text) {
                 context.warn(format!("{shown}/{path} {doubt}"));
             }
