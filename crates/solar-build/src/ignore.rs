@@ -11,6 +11,9 @@ use serde_json::Value;
 use crate::root::Entry;
 use crate::{Context, input};
 
+/// The file that makes its folder a bundle of Fleet.
+pub(crate) const FLEET_YAML: &str = "fleet.yaml";
+
 /// A kind of ignore file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum List {
@@ -108,10 +111,15 @@ pub(crate) fn apply(
     let inner = entries.iter().flat_map(|it| it.name.ancestors().skip(1)).map(|it| folder.join(it));
     let outer = folder.ancestors().take_while(|it| it.starts_with(root.path())).map(Path::to_owned);
     let places: BTreeSet<_> = inner.chain(outer).collect();
+    // Fleet reads nothing above the folder of a bundle.
+    let bundle = folder.ancestors().find(|it| places.contains(*it) && it.join(FLEET_YAML).is_file());
     for list in honoured.iter().copied().chain(List::ALL.into_iter().filter(|it| !honoured.contains(it))) {
         let (name, is_honoured) = (list.name(), honoured.contains(&list));
         let mut by_place = BTreeMap::new();
-        for place in places.iter().filter(|it| it.join(name).symlink_metadata().is_ok()) {
+        let top = bundle.filter(|_| list == List::Fleet).unwrap_or(root.path());
+        for place in
+            places.iter().filter(|it| it.starts_with(top) && it.join(name).symlink_metadata().is_ok())
+        {
             match root.resolve(place, name).and_then(|it| input::text(&it)) {
                 Ok(text) => drop(by_place.insert(place.as_path(), rules(list, &text))),
                 Err(why) if is_honoured => {

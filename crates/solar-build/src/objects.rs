@@ -23,8 +23,18 @@ pub(crate) fn in_folder(
 ) -> Result<(Found, Vec<String>), Vec<String>> {
     let (mut found, mut errors) = (Vec::new(), Vec::new());
     let mut files = context.root.files(folder, false)?;
-    files.retain(|it| !it.name.ends_with("fleet.yaml") && !lock(&context.values_files).contains(&it.real));
+    files.retain(|it| {
+        !it.name.ends_with(ignore::FLEET_YAML) && !lock(&context.values_files).contains(&it.real)
+    });
     ignore::apply(context, folder, ignored, &mut files, sources::is_manifest)?;
+    let has_overlays =
+        files.iter().any(|it| it.name.starts_with("overlays") && sources::is_manifest(&it.name));
+    if has_overlays && folder.join(ignore::FLEET_YAML).is_file() {
+        context.warn(format!(
+            "{} is installed on all clusters, unlike in Fleet: move it out of the folder, and use spec.chart.variants",
+            context.root.show(&folder.join("overlays"))
+        ));
+    }
     for file in files {
         let (shown, name) =
             (context.root.show(&folder.join(&file.name)), file.name.file_name().unwrap_or_default());

@@ -103,6 +103,26 @@ fn protection_in_the_values_of_a_subchart_gets_a_warning() {
 }
 
 #[test]
+fn a_bundle_of_fleet_has_only_its_own_ignore_files_and_its_overlays_get_a_warning() {
+    let Some(team) = Team::new() else { return };
+    team.write(".fleetignore", "a.yaml\n");
+    team.write("app/fleet.yaml", "defaultNamespace: app\n");
+    team.write("app/a.yaml", config_map("a", ""));
+    team.write("app/overlays/test/b.yaml", config_map("b", ""));
+    team.name("app", "app", json!({ "chart": { "ignoreFiles": [".fleetignore"] } }));
+    for (lines, names, is_said) in [("", json!(["a", "b"]), true), ("overlays", json!(["a"]), false)] {
+        team.write("app/.fleetignore", lines);
+        let (built, said) = team.build();
+        let rendered = team.render(&built[0], &json!({})).unwrap();
+        assert_eq!(
+            rendered.into_iter().map(|mut it| it["metadata"]["name"].take()).collect::<Value>(),
+            names
+        );
+        assert_eq!(said.contains("app/overlays is installed on all clusters"), is_said, "{said}");
+    }
+}
+
+#[test]
 fn a_map_names_variants_and_what_cannot_be_translated_gets_a_warning() {
     let Some(team) = Team::new() else { return };
     let protection = json!({ "argocd.argoproj.io/sync-options": "Prune=false" });
