@@ -95,9 +95,16 @@ pub(crate) fn of_creation(object: &ObjectChange, setup: &Setup, is_upgrade: bool
 
 /// Returns the bytes that a volume claim requests.
 fn requested(claim: &Value) -> Option<f64> {
-    let quantity = &claim["spec"]["resources"]["requests"]["storage"];
+    amount(&claim["spec"]["resources"]["requests"]["storage"])
+}
+
+/// Returns the number that a quantity stands for.
+pub(crate) fn amount(quantity: &Value) -> Option<f64> {
     let Some(text) = quantity.as_str() else { return quantity.as_f64() };
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    if unit == "m" {
+        return Some(number.parse::<f64>().ok()? / 1000.0);
+    }
     let (prefix, base) = unit.strip_suffix('i').map_or((unit, 1000_f64), |prefix| (prefix, 1024.0));
     let (_, power) =
         ["", "K", "M", "G", "T", "P"].into_iter().zip(0..).find(|(it, _)| it.eq_ignore_ascii_case(prefix))?;

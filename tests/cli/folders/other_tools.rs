@@ -184,3 +184,13 @@ fn crds_may_outgrow_the_secret_of_helm_and_have_limits_of_64_bits() {
     let is_unchanged = rendered[2] == crd;
     assert!(is_unchanged, "{}", rendered[2]["spec"]["maximum"]);
 }
+
+#[test]
+fn a_patch_in_the_syntax_of_flux_finds_a_generated_object_by_its_plain_name() {
+    let Some(team) = Team::new() else { return };
+    team.write("app/kustomization.yaml", "configMapGenerator: [{name: settings, literals: [a=b]}]");
+    let patch = json!({ "target": { "name": "settings" }, "patch": r#"[{"op": "add", "path": "/data/c", "value": "d"}]"# });
+    team.name("app", "app", json!({ "chart": { "variableSyntax": "Flux" }, "helm": { "patches": [patch] } }));
+    let objects = team.render(&team.build().0[0], &json!({})).unwrap();
+    assert_eq!(objects[0]["data"], json!({ "a": "b", "c": "d" }));
+}

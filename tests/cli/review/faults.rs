@@ -107,3 +107,24 @@ fn a_fault_is_no_error_if_a_patch_corrects_it_or_the_change_has_not_made_it() {
     repository.write("app/templates/more.yaml", config_map("more", "a: b"));
     run().is(0, &["The earlier state has this fault, too"]);
 }
+
+#[test]
+fn a_value_from_the_cluster_only_excuses_its_own_field() {
+    let Some(repository) = fleet() else { return };
+    repository.commit("Begin");
+    name(&repository, "web", json!({ "valuesFrom": [{ "kind": "Secret", "name": "a", "targetPath": "a" }] }));
+    for (data, code) in [("", 0), ("data: {port: 80}\n", 2)] {
+        let start = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\nimmutable: {{ .Values.a }}\n";
+        chart(&repository, &format!("{start}{data}"));
+        plan(&repository, "--render").is(code, &["immutable must be true or false"]);
+    }
+}
+
+#[test]
+fn an_object_is_rendered_twice_even_if_only_one_names_the_namespace() {
+    let Some(repository) = fleet() else { return };
+    repository.commit("Begin");
+    name(&repository, "web", json!({}));
+    chart(&repository, &[config_map("a", "a: b"), config_map("a\n  namespace: web", "a: c")].join("---\n"));
+    plan(&repository, "--render").is(2, &["is rendered twice"]);
+}

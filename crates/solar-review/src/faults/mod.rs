@@ -103,12 +103,40 @@ fn hook_of(object: &Value) -> Option<&str> {
     object["metadata"]["annotations"]["helm.sh/hook"].as_str()
 }
 
+/// Returns whether the field at `path`, or what exists of that path, has a value of `valuesFrom`.
+fn is_from_cluster(value: &Value, path: &str) -> bool {
+    let after =
+        |name: String| path.strip_prefix(&name).filter(|it| it.is_empty() || it.starts_with(['.', '[']));
+    let inner = match value {
+        Value::Object(fields) => fields.iter().find_map(|(key, it)| Some((it, after(key.clone())?))),
+        Value::Array(items) => {
+            items.iter().zip(0..).find_map(|(it, at)| Some((it, after(format!("[{at}]"))?)))
+        }
+        _ => None,
+    };
+    match inner {
+        Some((inner, rest)) if !path.contains(FROM_CLUSTER) => {
+            is_from_cluster(inner, rest.trim_start_matches('.'))
+        }
+        _ => value.to_string().contains(FROM_CLUSTER),
+    }
+}
+
 /// Returns the faults of the `templated` objects after their patches, and of the `definitions` from the folder `crds`.
-pub(crate) fn find(templated: &[Value], definitions: &[Value], apis: &Apis<'_>) -> Vec<Fault> {
+/// `namespace` is that of objects that name none.
+pub(crate) fn find(
+    templated: &[Value],
+    definitions: &[Value],
+    namespace: &str,
+    apis: &Apis<'_>,
+) -> Vec<Fault> {
     let (mut found, mut seen) = (Vec::new(), BTreeSet::new());
     // Helm prints hooks last, so of an object and a hook with one name, the hook gets the fault.
     for object in templated {
-        let key = Key::of(object);
+        let mut key = Key::of(object);
+        if key.namespace == namespace {
+            key.namespace.clear();
+        }
         let is_named = !key.name.is_empty() && !key.name.contains(FROM_CLUSTER);
         if is_named && !seen.insert((key, object["apiVersion"].as_str())) {
             let refusal = if hook_of(object).is_some() { Refusal::ByFlux } else { Refusal::Always };
@@ -118,8 +146,8 @@ pub(crate) fn find(templated: &[Value], definitions: &[Value], apis: &Apis<'_>) 
     for object in templated.iter().chain(definitions) {
         let known = found.len();
         kinds::check(apis, Place::top(object, &mut found));
-        if found.len() > known && object.to_string().contains(FROM_CLUSTER) {
-            found[known..].iter_mut().for_each(|it| it.refusal = Refusal::Perhaps);
+        for fault in found[known..].iter_mut().filter(|it| is_from_cluster(object, &it.path)) {
+            fault.refusal = Refusal::Perhaps;
         }
     }
     found

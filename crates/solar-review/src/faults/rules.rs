@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::names::Form;
 use super::{Place, Refusal};
 use crate::claims;
+use crate::danger::amount;
 use crate::objects::Key;
 
 const PROTOCOLS: &[&str] = &["TCP", "UDP", "SCTP"];
@@ -153,6 +154,37 @@ pub(super) fn check(type_name: &str, value: &Value, place: &mut Place<'_>) {
             let policy = &value["template"]["spec"]["restartPolicy"];
             if is_missing(policy) || policy == "Always" {
                 place.field("template.spec.restartPolicy").refuse("must be Never or OnFailure");
+            }
+        }
+        "CronJobSpec" => {
+            let schedule = value["schedule"].as_str().unwrap_or_default().trim();
+            if !schedule.is_empty()
+                && !schedule.contains(['@', '='])
+                && schedule.split_whitespace().count() != 5
+            {
+                place.field("schedule").refuse("must have five fields");
+            }
+        }
+        "EnvVar" if !is_missing(&value["value"]) && value["valueFrom"].is_object() => {
+            place.refuse("has both value and valueFrom");
+        }
+        "DeploymentStrategy" if value["type"] == "Recreate" && value["rollingUpdate"].is_object() => {
+            place.field("rollingUpdate").refuse("must not be set for the type Recreate");
+        }
+        "PodDisruptionBudgetSpec"
+            if !value["minAvailable"].is_null() && !value["maxUnavailable"].is_null() =>
+        {
+            place.refuse("has both minAvailable and maxUnavailable");
+        }
+        "ResourceRequirements" => {
+            for (name, request) in entries(&value["requests"]) {
+                // The margin covers the rounding of floats.
+                if amount(request)
+                    .zip(amount(&value["limits"][name]))
+                    .is_some_and(|(it, most)| it > most * 1.000_001)
+                {
+                    place.field("requests").field(name).refuse("is above its limit");
+                }
             }
         }
         "ServiceSpec" if items(&value["ports"]).len() > 1 => {

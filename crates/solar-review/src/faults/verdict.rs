@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use solar_api::{CrdPolicy, HelmSettings, WorkloadSettings};
+use solar_api::{CrdPolicy, WorkloadSettings};
 
 use super::{Fault, Refusal};
 
@@ -60,8 +60,8 @@ impl Circumstances<'_> {
         let kept = helm.keep.as_deref().unwrap_or_default();
         let is_refused = match fault.refusal {
             Refusal::Always => true,
-            // The patch for `keep` merges most repeated entries.
-            Refusal::OnServer => !HelmSettings::covers(kept, &fault.kind),
+            // The patch for a kind that `keep` names merges most repeated entries.
+            Refusal::OnServer => !kept.contains(&fault.kind),
             Refusal::IfStillMissing => !self.has_lookup && values_from.is_empty() && !helm.take_ownership,
             Refusal::ByFlux => is_as_rendered,
             Refusal::IfUnpatched => is_as_rendered && kept.is_empty(),
@@ -151,7 +151,8 @@ mod tests {
             (IfStillMissing, None, from(json!("a")), warning),
             (OnServer, None, json!({}), error),
             (OnServer, None, json!({ "helm": { "keep": ["Secret"] } }), error),
-            (OnServer, None, json!({ "helm": { "keep": ["*"] } }), warning),
+            (OnServer, None, json!({ "helm": { "keep": ["*"] } }), error),
+            (OnServer, None, json!({ "helm": { "keep": ["Pod"] } }), warning),
             (OnServer, None, json!({ "helm": { "serverSideApply": false } }), nothing),
             (OnServer, None, json!({ "helm": { "takeOwnership": true } }), nothing),
             (OnServer, None, json!({ "helm": { "crds": "Create" } }), nothing),
