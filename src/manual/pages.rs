@@ -38,6 +38,7 @@ pub const PAGES: &[Page] = &[
     page!(DELIVER, "guides" / "ownership"),
     page!(DELIVER, "guides" / "folders"),
     page!(DELIVER, "guides" / "overlays"),
+    page!(DELIVER, "guides" / "secrets"),
     page!(DELIVER, "guides" / "environments"),
     page!(DELIVER, "guides" / "moving-in"),
     page!(DELIVER, "guides" / "moving-out"),

@@ -8,15 +8,15 @@ use test_support::repository::{Repository, config_map};
 
 use crate::consumers::story::Story;
 
-struct Team {
-    story: Story,
-    repository: Repository,
+pub struct Team {
+    pub story: Story,
+    pub repository: Repository,
     namespace: &'static str,
 }
 
 impl Team {
     /// The Target `edge` is the canary, and has the cluster.
-    fn new(namespace: &'static str) -> Option<Self> {
+    pub fn new(namespace: &'static str) -> Option<Self> {
         let (story, repository) = (Story::new(namespace)?, Repository::new()?);
         story.kubectl(&["label", "target", "edge", "ring=canary", "site=one"]);
         story.controller.start();
@@ -24,7 +24,7 @@ impl Team {
     }
 
     /// Writes the Release `name` for the folder with that name. `more` is merged into its spec.
-    fn name(&self, name: &str, more: &Value) {
+    pub fn name(&self, name: &str, more: &Value) {
         let mut spec = json!({ "chart": { "url": format!("file://../{name}") }, "targetSelector": {}, "targetNamespace": self.story.apps() });
         json_patch::merge(&mut spec, more);
         let release = test_support::repository::release(name, spec)
@@ -32,19 +32,19 @@ impl Team {
         self.repository.write(&format!("fleet/{name}.yaml"), release);
     }
 
-    fn run(&self, line: &str) -> String {
+    pub fn run(&self, line: &str) -> String {
         let (code, said) = self.story.pipeline(&self.repository, line);
         assert_eq!(code, Some(0), "{line}: {said}");
         said
     }
 
     /// Commits all files, and runs the pipeline.
-    fn merge(&self, subject: &str) {
+    pub fn merge(&self, subject: &str) {
         self.repository.commit(subject);
         self.run(&format!("solar-controller build -R -f fleet --push oci://{HOST}/built --plain-http | kubectl apply --server-side -f -"));
     }
 
-    fn until_rolled_out(&self, names: &[&str]) {
+    pub fn until_rolled_out(&self, names: &[&str]) {
         for name in names {
             self.run(&format!("solar-controller rollout status {}/{name} --timeout=3m", self.namespace));
         }
@@ -65,7 +65,7 @@ impl Team {
     }
 }
 
-fn stages() -> Value {
+pub fn stages() -> Value {
     let canary = json!({ "name": "canary", "targetSelector": { "matchLabels": { "ring": "canary" } } });
     json!({ "undoAfter": "1s", "stages": [canary, { "name": "rest", "maxSilent": "100%" }] })
 }

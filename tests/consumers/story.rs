@@ -46,7 +46,7 @@ struct Servers {
     kubectl: PathBuf,
     helm: Helm,
     /// `None` without helm-controller.
-    flux: Option<[Process; 2]>,
+    flux: Option<[Process; 3]>,
 }
 
 fn runtime() -> Runtime {
@@ -111,6 +111,7 @@ impl Servers {
                 format!("--storage-addr={served}"),
                 format!("--storage-adv-addr={served}"),
             ]),
+            controller(&test_bed::tool("kustomize-controller")?, "kustomize-controller.log"),
             controller(&helm_controller, "helm-controller.log").args(flags),
         ];
         flux.iter().for_each(Process::start);
@@ -309,7 +310,7 @@ impl Story {
 
     /// Ends helm-controller as a lost node does, runs `meanwhile`, and starts it again.
     pub fn crash_helm_controller(&mut self, meanwhile: impl FnOnce(&mut Self)) {
-        let [_, helm_controller] = self.servers.flux.as_ref().unwrap();
+        let [.., helm_controller] = self.servers.flux.as_ref().unwrap();
         helm_controller.kill();
         meanwhile(self);
         helm_controller.start();

@@ -90,8 +90,8 @@ pub use target_report::{
 };
 pub use values::{Override, TargetValues, ValueFromTarget};
 pub use workload::{
-    CrdPolicy, DeletionPolicy, Dependency, DriftDetection, DriftMode, HealthCheck, HelmPatch, HelmSettings,
-    IgnoreRule, ObjectSelector, ValuesKind, ValuesReference, WorkloadSettings,
+    CrdPolicy, Decryption, DeletionPolicy, Dependency, DriftDetection, DriftMode, HealthCheck, HelmPatch,
+    HelmSettings, IgnoreRule, ObjectSelector, ValuesKind, ValuesReference, WorkloadSettings,
 };
 pub use yaml::{crd_files, package_crd_files};
 

@@ -75,6 +75,8 @@ pub const SOURCE_FOLDER_ANNOTATION: &str = "solar.opendefense.cloud/source-folde
 pub const SOURCE_FILE_ANNOTATION: &str = "solar.opendefense.cloud/source-file";
 /// On a Release from `build` with variants, and on its revision: JSON with a number for each name. Names of one folder have the same.
 pub const SOURCE_VARIANTS_ANNOTATION: &str = "solar.opendefense.cloud/source-variants";
+/// On a Kustomization in a chart from `build`: the `NAMESPACE/NAME` of the Secret that it decrypts. On the HelmRelease of such a chart: `true`.
+pub const DECRYPTS_ANNOTATION: &str = "solar.opendefense.cloud/decrypts";
 /// On an object from `apply`: the name of its set.
 pub const SET_LABEL: &str = "solar.opendefense.cloud/set";
 /// Beside [`SET_LABEL`]: the set, and hashes of the manifest that was applied last.

@@ -12,7 +12,9 @@ use crate::rollout_status::RolloutStatus;
 use crate::schema;
 use crate::shared::{JsonObject, ObjectReference};
 use crate::values::{Override, ValueFromTarget};
-use crate::workload::{DeletionPolicy, Dependency, HelmSettings, ValuesReference, WorkloadSettings};
+use crate::workload::{
+    Decryption, DeletionPolicy, Dependency, HelmSettings, ValuesReference, WorkloadSettings,
+};
 
 /// A ComponentVersion with the values for its installation.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -116,6 +118,9 @@ pub struct ReleaseSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub values_from: Vec<ValuesReference>,
+    /// How Flux decrypts the Secrets in a chart from `build` that SOPS has encrypted. It needs Flux 2.8 or newer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decryption: Option<Decryption>,
     /// The Releases on the same Target that are installed and upgraded before this one, and uninstalled after it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
@@ -149,6 +154,7 @@ impl ReleaseSpec {
             depends_on: self.depends_on.clone(),
             values_from: self.values_from.clone(),
             deletion_policy: self.deletion_policy,
+            decryption: self.decryption.clone(),
             // An empty list only opts out of `defaults`, so it is the same revision as none.
             helm: HelmSettings {
                 keep: self.helm.keep.clone().filter(|kinds| !kinds.is_empty()),
@@ -161,8 +167,9 @@ impl ReleaseSpec {
     /// Returns the spec with these settings.
     #[must_use]
     pub fn with_settings(self, settings: WorkloadSettings) -> Self {
-        let WorkloadSettings { depends_on, values_from, deletion_policy, helm, never_adopts: _ } = settings;
-        Self { values_from, depends_on, deletion_policy, helm, ..self }
+        let WorkloadSettings { depends_on, values_from, deletion_policy, decryption, helm, never_adopts: _ } =
+            settings;
+        Self { values_from, decryption, depends_on, deletion_policy, helm, ..self }
     }
 }
 

@@ -20,6 +20,9 @@ pub struct WorkloadSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
     /// As in the Release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub decryption: Option<Decryption>,
+    /// As in the Release.
     #[serde(default, skip_serializing_if = "HelmSettings::is_empty")]
     pub helm: HelmSettings,
     /// In a RenderTask: whether `helm.releaseName` is a default, so that an existing Helm release must not be upgraded.
@@ -37,6 +40,15 @@ impl WorkloadSettings {
     pub fn keeps_workload(&self) -> bool {
         self.deletion_policy == Some(DeletionPolicy::Keep)
     }
+}
+
+/// How Flux decrypts the Secrets that SOPS has encrypted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Decryption {
+    /// The Secret with the keys, in the namespace of Flux on each cluster. Without it, kustomize-controller uses its own keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<crate::LocalReference>,
 }
 
 /// Another Release on the same Target.
@@ -162,7 +174,8 @@ pub struct HealthCheck {
     /// Their kind.
     #[schemars(length(min = 1, max = 63))]
     pub kind: String,
-    /// True if an object is ready.
+    /// True if an object is ready. For the kind ExternalSecret, it has a default.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(min = 1, max = 4096))]
     pub current: String,
     /// True if it is on its way.
@@ -173,6 +186,27 @@ pub struct HealthCheck {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 4096))]
     pub failed: Option<String>,
+}
+
+impl HealthCheck {
+    /// The API group and the kind of an ExternalSecret, whose `Ready` may be that of an earlier spec.
+    pub const EXTERNAL_SECRET: [&str; 2] = ["external-secrets.io", "ExternalSecret"];
+    /// The entry of `healthCheckExprs` that judges ExternalSecrets.
+    pub const FOR_EXTERNAL_SECRETS: &str = "{apiVersion: external-secrets.io/v1, kind: ExternalSecret}";
+
+    /// Returns whether it judges the objects with this API group and kind. Flux ignores the version.
+    pub fn judges(&self, [group, kind]: [&str; 2]) -> bool {
+        self.api_version.split_once('/').map_or("", |it| it.0) == group && self.kind == kind
+    }
+
+    /// Returns `current`, or else the default for its kind.
+    pub fn current_or_default(&self) -> Option<&str> {
+        const IS_SYNCED: &str = "has(status.syncedResourceVersion) \
+            && status.syncedResourceVersion.startsWith(string(metadata.generation) + '-') \
+            && status.conditions.exists(it, it.type == 'Ready' && it.status == 'True')";
+        let own = Some(self.current.as_str()).filter(|it| !it.is_empty());
+        own.or(self.judges(Self::EXTERNAL_SECRET).then_some(IS_SYNCED))
+    }
 }
 
 impl HelmSettings {

@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use solar_api::HealthCheck;
 use solar_render::folder::{self as chart, Content, Files, Resources};
 
 use crate::root::is_hidden;
 use crate::variables::{Syntax, Variables};
-use crate::{Context, Package, annotations, helm, ignore, input, kustomize, objects, parallel, patches};
+use crate::{
+    Context, Package, annotations, helm, ignore, input, kustomize, objects, parallel, patches, sops,
+};
 
 /// What a folder contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,6 +53,10 @@ pub(crate) struct Objects {
     pub variables: Variables,
     /// `spec.helm.patches` as JSON, if they move from the Release into the chart.
     pub patches: Option<String>,
+    /// Whether the Release has `spec.decryption`.
+    pub has_key: bool,
+    /// Whether the Release has a rule for the health of ExternalSecrets.
+    pub judges_external_secrets: bool,
 }
 
 impl Recipe {
@@ -125,25 +132,32 @@ fn resources(
     context: &Context<'_>,
     folder: &Path,
     ignored: &ignore::Lists,
-    Objects { namespace, variables, patches, .. }: &Objects,
+    Objects { namespace, variables, patches, has_key, judges_external_secrets, .. }: &Objects,
 ) -> Result<Resources, Vec<String>> {
     let shown = context.root.show(folder);
-    let (mut found, mut errors) = match Kind::of(folder) {
+    let ((mut found, encrypted), mut errors) = match Kind::of(folder) {
         Kind::Chart => return Err(vec![format!("{shown} is a chart, which cannot be a variant")]),
-        Kind::Kustomization => (kustomize::build(context, folder)?, Vec::new()),
-        Kind::Manifests => objects::in_folder(context, folder, ignored)?,
+        Kind::Kustomization => (kustomize::build(context, folder, *has_key)?, Vec::new()),
+        Kind::Manifests => {
+            let (found, errors) = objects::in_folder(context, folder, ignored)?;
+            let encrypted = found.iter().filter(|(_, it)| it["sops"].is_object()).cloned().collect();
+            ((found, encrypted), errors)
+        }
     };
     let faults = |found: &objects::Found| -> Vec<String> {
-        let single = found
-            .iter()
-            .filter_map(|(file, object)| Some(format!("{file}: {}", objects::check(object).err()?)));
+        let single = found.iter().filter_map(|(file, object)| {
+            let fault = sops::examine(object, *has_key).and_then(|_| sops::check_places(object, &encrypted));
+            let fault =
+                fault.map_err(|why| sops::with_title(object, &why)).and_then(|()| objects::check(object));
+            Some(format!("{file}: {}", fault.err()?))
+        });
         single
             .chain(objects::duplicates(found.iter().map(|(file, object)| (file.as_str(), object)), namespace))
             .collect()
     };
     errors.extend(faults(&found));
     if let Some(list) = patches.as_ref().filter(|_| errors.is_empty() && !found.is_empty()) {
-        found = patches::apply(context, &shown, &found, list)
+        found = patches::apply(context, folder, &found, list)
             .map_err(|why| vec![format!("{shown}: spec.helm.patches cannot be applied: {why}")])?;
         errors = faults(&found);
     }
@@ -158,11 +172,26 @@ fn resources(
         let name = format!("{file}: {}", objects::title(&object));
         let mut doubts = annotations::translate(&mut object);
         doubts.extend(variables.doubt(&object));
-        doubts.extend(objects::is_filled_secret(&object).then(|| objects::READABLE_SECRET.to_owned()));
+        let is_encrypted = sops::examine(&object, *has_key) == Ok(true);
+        if is_encrypted {
+            // kustomize-controller applies it, and so follows these.
+            doubts.retain(|it| !it.starts_with("has kustomize.toolkit.fluxcd.io/"));
+        } else if objects::is_filled_secret(&object) {
+            doubts.insert(objects::READABLE_SECRET.to_owned());
+        }
+        if !judges_external_secrets && objects::is_external_secret(&object) {
+            doubts.insert(format!(
+                "would pass a rollout even if it is broken: add {} to spec.helm.healthCheckExprs",
+                HealthCheck::FOR_EXTERNAL_SECRETS
+            ));
+        }
         for doubt in doubts {
             context.warn(format!("{name} {doubt}"));
         }
-        if let Value::Object(object) = object {
+        if let Value::Object(mut object) = object {
+            if is_encrypted {
+                chart::mark_encrypted(&mut object);
+            }
             resources.push((name, object));
         }
     }

@@ -25,6 +25,8 @@ enum Role {
     Resource,
     /// The same, but the objects configure generators or transformers, and may name further files.
     Plugin,
+    /// A file that becomes one entry of a Secret.
+    SecretFile,
     /// Any other file.
     Data,
 }
@@ -33,14 +35,26 @@ pub(crate) fn file_in(folder: &Path) -> Option<&'static str> {
     FILES.into_iter().find(|name| folder.join(name).symlink_metadata().is_ok())
 }
 
-/// Returns the objects that kustomize prints for `folder`, which is a part of a chart.
-pub(crate) fn build(context: &Context<'_>, folder: &Path) -> Result<Found, Vec<String>> {
-    let inputs = Inputs::of(context, folder);
+/// Returns the objects that kustomize prints for `folder`, which is a part of a chart, and the documents of its encrypted files.
+/// `has_key` says whether the Release has `spec.decryption`.
+pub(crate) fn build(
+    context: &Context<'_>,
+    folder: &Path,
+    has_key: bool,
+) -> Result<(Found, Found), Vec<String>> {
+    let mut inputs = Inputs::of(context, folder);
+    let mut written = Found::new();
+    for Encrypted { place, file, documents } in std::mem::take(&mut inputs.encrypted) {
+        let mut faults = documents.iter().filter_map(|it| sops::examine(it, has_key).err());
+        let fault = faults.next().or_else(|| (!has_key).then(|| sops::NO_KEY.to_owned()));
+        inputs.errors.extend(fault.map(|why| format!("{place}: {file}: {why}")));
+        written.extend(documents.into_iter().map(|it| (file.clone(), it)));
+    }
     inputs.paths.iter().for_each(|path| context.note_use(path));
     inputs.check(context)?;
     let shown = context.root.show(folder);
     let objects = run(context, folder).map_err(|why| vec![format!("{shown}: {why}")])?;
-    Ok(objects.into_iter().map(|object| (shown.clone(), object)).collect())
+    Ok((objects.into_iter().map(|object| (shown.clone(), object)).collect(), written))
 }
 
 /// Runs kustomize on `folder`, whose [`Inputs`] must have been checked.
@@ -60,6 +74,15 @@ pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, St
         .map_err(|why| format!("in the output of kustomize, {why}"))
 }
 
+/// An encrypted file in a place where Flux can decrypt it.
+struct Encrypted {
+    /// The kustomization and its field.
+    place: String,
+    file: String,
+    /// Empty for a file that becomes one entry of a Secret.
+    documents: Vec<Value>,
+}
+
 /// What kustomize would read for one folder.
 #[derive(Default)]
 pub(crate) struct Inputs {
@@ -67,6 +90,7 @@ pub(crate) struct Inputs {
     pub paths: BTreeSet<PathBuf>,
     /// Whether one of the files has an object of the controller's API group.
     pub has_own_kinds: bool,
+    encrypted: Vec<Encrypted>,
     errors: Vec<String>,
     warnings: Vec<String>,
 }
@@ -78,10 +102,13 @@ impl Inputs {
         walk.found
     }
 
-    /// Passes on the warnings, and fails if kustomize must not run.
+    /// Passes on the warnings, and fails if kustomize must not run, or if an encrypted file is left.
     pub fn check(&self, context: &Context<'_>) -> Result<(), Vec<String>> {
         self.warnings.iter().for_each(|it| context.warn(it.clone()));
-        if self.errors.is_empty() { Ok(()) } else { Err(self.errors.clone()) }
+        let encrypted =
+            self.encrypted.iter().map(|it| format!("{}: {}: {}", it.place, it.file, sops::REFUSAL));
+        let errors: Vec<_> = self.errors.iter().cloned().chain(encrypted).collect();
+        if errors.is_empty() { Ok(()) } else { Err(errors) }
     }
 }
 
@@ -113,11 +140,12 @@ fn data_paths(entry: &Value) -> Vec<&str> {
     let plain =
         ["path", "paths", "env", "envs", "targetFilePath"].into_iter().flat_map(|name| fields(entry, name));
     let replacements = fields(entry, "replacements").flat_map(|it| fields(it, "path"));
-    // An entry of `files` is PATH or KEY=PATH.
-    let files = fields(entry, "files")
-        .filter_map(Value::as_str)
-        .map(|it| it.split_once('=').map_or(it, |(_, path)| path));
-    plain.chain(replacements).filter_map(Value::as_str).chain(files).collect()
+    plain.chain(replacements).filter_map(Value::as_str).chain(whole_files(entry)).collect()
+}
+
+/// Returns the `files` of a generator, each of which is PATH or KEY=PATH.
+fn whole_files(entry: &Value) -> impl Iterator<Item = &str> {
+    fields(entry, "files").filter_map(Value::as_str).map(|it| it.split_once('=').map_or(it, |(_, path)| path))
 }
 
 /// Returns the paths in a kustomization, each with its field. Some fields also take YAML in place of a path.
@@ -137,7 +165,11 @@ fn paths(kustomization: &Value) -> Vec<(&'static str, Role, &str)> {
     for name in
         ["patches", "patchesJson6902", "replacements", "configMapGenerator", "secretGenerator", "openapi"]
     {
-        paths.extend(fields(kustomization, name).flat_map(data_paths).map(|path| (name, Role::Data, path)));
+        for entry in fields(kustomization, name) {
+            let is_secret = |path: &str| name == "secretGenerator" && whole_files(entry).any(|it| it == path);
+            let role = |path: &str| if is_secret(path) { Role::SecretFile } else { Role::Data };
+            paths.extend(data_paths(entry).into_iter().map(|path| (name, role(path), path)));
+        }
     }
     paths.retain(|(_, _, path)| !path.is_empty());
     paths
@@ -187,15 +219,15 @@ impl Walk<'_> {
                 let plugins_of = match role {
                     Role::Resource => plugins_of,
                     Role::Plugin => Some(folder),
-                    Role::Data => None,
+                    Role::SecretFile | Role::Data => None,
                 };
-                self.visit(&format!("{file}: {field}"), folder, path, plugins_of);
+                self.visit(&format!("{file}: {field}"), folder, (role, path), plugins_of);
             }
         }
     }
 
     /// Checks `path`, which is relative to `folder`. `place` names the field that has it.
-    fn visit(&mut self, place: &str, folder: &Path, path: &str, plugins_of: Option<&Path>) {
+    fn visit(&mut self, place: &str, folder: &Path, path: (Role, &str), plugins_of: Option<&Path>) {
         if let Err(why) = self.try_visit(place, folder, path, plugins_of) {
             self.found.errors.push(format!("{place}: {why}"));
         }
@@ -205,7 +237,7 @@ impl Walk<'_> {
         &mut self,
         place: &str,
         folder: &Path,
-        path: &str,
+        (role, path): (Role, &str),
         plugins_of: Option<&Path>,
     ) -> Result<(), String> {
         let documents = if let Some(documents) = inline(path) {
@@ -227,11 +259,23 @@ impl Walk<'_> {
                 return Ok(());
             }
             self.found.paths.insert(real.clone());
-            let in_file = |why: String| format!("{}: {why}", self.context.root.show(&real));
+            let file = self.context.root.show(&real);
+            let in_file = |why: String| format!("{file}: {why}");
             let bytes = input::bytes(&real).map_err(in_file)?;
-            sops::check_text(&bytes).map_err(in_file)?;
             filters::check(&bytes).map_err(in_file)?;
             let text = String::from_utf8_lossy(&bytes);
+            if sops::is_encrypted(&text) {
+                let documents = match (role, plugins_of) {
+                    (Role::Resource, None) => input::objects(&text).map_err(in_file)?,
+                    (Role::SecretFile, _) => Vec::new(),
+                    _ => return Err(in_file(sops::REFUSAL.to_owned())),
+                };
+                self.found.encrypted.push(Encrypted {
+                    place: place.to_owned(),
+                    file: file.clone(),
+                    documents,
+                });
+            }
             if WITH_OBJECTS.iter().any(|field| place.ends_with(field)) {
                 input::check_separators(&text).map_err(in_file)?;
             }
@@ -244,7 +288,7 @@ impl Walk<'_> {
         };
         if let Some(folder) = plugins_of {
             for path in documents.iter().flat_map(data_paths) {
-                self.visit(place, folder, path, None);
+                self.visit(place, folder, (Role::Data, path), None);
             }
         }
         Ok(())

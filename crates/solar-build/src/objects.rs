@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use serde_json::Value;
+use solar_api::HealthCheck;
 
-use crate::{Context, helm, ignore, input, kustomize, lock, output, release, sops, sources};
+use crate::{Context, helm, ignore, input, kustomize, lock, output, release, sources};
 
 /// Argo CD skips a file with this text.
 const SKIP_MARK: &str = "+argocd:skip-file-rendering";
-pub(crate) const READABLE_SECRET: &str =
-    "is in the chart, and everyone who can pull that can read it: use an ExternalSecret";
+pub(crate) const READABLE_SECRET: &str = "is in the chart, and everyone who can pull that can read it: encrypt it with SOPS, or use an ExternalSecret";
 
 /// Objects, each with the name of its file.
 pub(crate) type Found = Vec<(String, Value)>;
@@ -53,7 +53,6 @@ pub(crate) fn in_folder(
             continue;
         }
         let text = input::text(&file.real).and_then(|text| {
-            sops::check_text(text.as_bytes())?;
             if text.contains(SKIP_MARK) {
                 context
                     .warn(format!("{shown} has {SKIP_MARK}, which has no effect: move it out of the folder"));
@@ -90,7 +89,6 @@ pub(crate) fn title(object: &Value) -> String {
 
 /// Refuses an object that Helm cannot install.
 pub(crate) fn check(object: &Value) -> Result<(), String> {
-    sops::check(object)?;
     if text(&object["apiVersion"]).is_empty() || text(&object["kind"]).is_empty() {
         return Err(
             "a document has no apiVersion or no kind: move the file out of the folder if it is no manifest"
@@ -126,6 +124,11 @@ pub(crate) fn duplicates<'a>(
         }
     }
     errors
+}
+
+pub(crate) fn is_external_secret(object: &Value) -> bool {
+    let group = text(&object["apiVersion"]).split('/').next().unwrap_or_default();
+    [group, text(&object["kind"])] == HealthCheck::EXTERNAL_SECRET
 }
 
 /// Returns whether `object` is a Secret with something to read.

@@ -7,12 +7,14 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION, SOURCE_VARIANTS_ANNOTATION};
 use solar_api::{JsonObject, ReleaseSpec};
+use solar_core::settings;
 use solar_core::values::PerCluster;
 
 use crate::folder::{self, Kind, Objects, Recipe};
 use crate::git::Checkout;
 use crate::spec::{
-    check_variables, doubts_in_settings, layers, listed_variables, patches, paths_set_later, variant_doubts,
+    check_variables, doubts_in_settings, judges_external_secrets, layers, listed_variables, patches,
+    paths_set_later, variant_doubts,
 };
 use crate::variables::{Syntax, Variables};
 use crate::{Chart, Context, NO_PREFIX, Object, Package, check, ignore, input, sops, values};
@@ -200,6 +202,8 @@ impl Request {
             patches: Some(patches(spec))
                 .filter(|it| syntax == Syntax::Flux && !it.is_empty())
                 .map(|it| json!(it).to_string()),
+            has_key: spec["decryption"].is_object(),
+            judges_external_secrets: judges_external_secrets(spec),
         })
     }
 
@@ -218,14 +222,22 @@ impl Request {
             }
             None => {}
         }
+        let has_secrets = chart.as_ref().is_some_and(|it| it.package.has_encrypted_secrets);
         let title = self.title();
         let mut errors: Vec<_> = self.errors.iter().map(|why| format!("{title}: {why}")).collect();
-        errors.extend(self.check().err());
+        errors.extend(self.check(has_secrets).err());
         if self.is_built && errors.is_empty() {
             errors.extend(self.annotate(context, checkout).err().map(|why| format!("{title}: {why}")));
         }
         if !errors.is_empty() {
             return Err(errors);
+        }
+        // The field changes the values of a workload, and asks for a newer Flux.
+        if chart.is_some()
+            && !has_secrets
+            && let Some(spec) = self.object["spec"].as_object_mut()
+        {
+            spec.remove("decryption");
         }
         if self.recipe.and_then(|it| it.objects?.patches).is_some()
             && let Some(helm) = self.object["spec"]["helm"].as_object_mut()
@@ -247,7 +259,7 @@ impl Request {
     }
 
     /// Finds mistakes for which the API server or the controller would refuse the object.
-    fn check(&self) -> Result<(), String> {
+    fn check(&self, has_secrets: bool) -> Result<(), String> {
         let in_file = |why: String| format!("{}: {why}", self.file);
         let mut object = self.object.clone();
         input::drop_nulls(&mut object);
@@ -263,6 +275,10 @@ impl Request {
         }
         let spec: ReleaseSpec = serde_path_to_error::deserialize(object["spec"].take())
             .map_err(|error| format!("{}: spec.{error}", self.title()))?;
+        if has_secrets {
+            let namespace = spec.target_namespace.as_deref().unwrap_or_default();
+            settings::check(&spec.settings(), namespace).map_err(|why| format!("{}: {why}", self.title()))?;
+        }
         PerCluster::of(&spec)
             .and_then(|it| it.fault)
             .map_or(Ok(()), |why| Err(format!("{}: {why}", self.title())))

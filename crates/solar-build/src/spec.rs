@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use solar_api::{HelmPatch, JsonObject};
+use solar_api::{HealthCheck, HelmPatch, JsonObject};
 
 use crate::annotations;
 use crate::folder::Objects;
@@ -25,15 +25,27 @@ pub(crate) fn patches(spec: &Value) -> Vec<HelmPatch> {
     serde_json::from_value(spec["helm"]["patches"].clone()).unwrap_or_default()
 }
 
+/// Returns whether `spec` has a rule for the health of ExternalSecrets.
+pub(crate) fn judges_external_secrets(spec: &Value) -> bool {
+    let checks: Vec<HealthCheck> =
+        serde_json::from_value(spec["helm"]["healthCheckExprs"].clone()).unwrap_or_default();
+    checks.iter().any(|it| it.judges(HealthCheck::EXTERNAL_SECRET))
+}
+
 /// Returns what would have no effect in the values of `spec`, and in the patches that stay there.
 pub(crate) fn doubts_in_settings(spec: &Value, objects: Option<&Objects>) -> Vec<String> {
     let in_values = layers(spec).flat_map(|it| annotations::lost_in_text(&format!("{:#}", it["values"])));
     let mut doubts: Vec<_> = in_values.map(|it| format!("a value {it}")).collect();
     if objects.is_none_or(|it| it.patches.is_none()) {
-        for (at, HelmPatch { patch, .. }) in patches(spec).iter().enumerate() {
+        for (at, HelmPatch { patch, target }) in patches(spec).iter().enumerate() {
             // The path of a JSON patch has `~1` for a slash.
             let mut found = annotations::lost_in_text(&patch.replace("~1", "/"));
             found.extend(objects.and_then(|it| it.variables.doubt_in_patch(patch)));
+            let names_secret = patch.lines().any(|it| it.trim_end() == "kind: Secret")
+                || target.as_ref().is_some_and(|it| it.kind.as_deref() == Some("Secret"));
+            if names_secret && objects.is_some_and(|it| it.has_key) {
+                found.extend(["does not reach encrypted Secrets: patch those in a kustomization".to_owned()]);
+            }
             doubts.extend(found.iter().map(|it| format!("spec.helm.patches[{at}] {it}")));
         }
     }

@@ -30,8 +30,9 @@ impl Difference {
     pub fn is_sensitive(&self) -> bool {
         let field = self.path.split(['.', '[']).next().unwrap_or_default();
         match field {
-            "chart" | "component" | "componentVersion" | "defaults" | "deletionPolicy" | "dependsOn"
-            | "entrypoint" | "release" | "targetNamespace" | "valuesFrom" | "valuesFromTarget" => false,
+            "chart" | "component" | "componentVersion" | "decryption" | "defaults" | "deletionPolicy"
+            | "dependsOn" | "entrypoint" | "release" | "targetNamespace" | "valuesFrom"
+            | "valuesFromTarget" => false,
             "helm" => self.path.starts_with("helm.patches"),
             "resources" => self.path.ends_with(".helm.valuesTemplate"),
             _ => true,

@@ -3,6 +3,7 @@
 //! The content of a chart decides its version. So other bytes for the same folder start a rollout of every such Release.
 
 mod flux_syntax;
+mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ use solar_core::discovery;
 use solar_core::hash::sha256_hex;
 
 pub use self::flux_syntax::is_substitution_disabled;
+pub use self::secrets::{DECRYPTION_FLAG, encrypted_secret, mark_encrypted};
 use crate::error::RenderError;
 use crate::limits::MAX_RELEASE;
 use crate::package::{self, CHART_YAML};
@@ -63,6 +65,8 @@ pub struct Package {
     pub config: Vec<u8>,
     /// A warning, if only the manifest that Helm renders decides whether it can store the release.
     pub size_warning: Option<String>,
+    /// Whether it has Secrets that Flux must decrypt.
+    pub has_encrypted_secrets: bool,
 }
 
 /// One variant, as the chart has it.
@@ -130,19 +134,14 @@ pub fn of_manifests(name: &str, content: Content, listed: &BTreeSet<String>) -> 
 
 /// Like [`of_manifests`], with the variables of Flux's `postBuild`. Each needs a value or a default.
 pub fn of_manifests_with_flux_syntax(name: &str, content: Content) -> Result<Files, RenderError> {
-    let mut strings = JsonObject::new();
-    let mut files = assemble(name, content, &BTreeSet::new(), Some(&mut strings))?;
-    strings.sort_keys();
-    files.insert(STRINGS.to_owned(), Value::from(strings).to_string().into_bytes());
-    files.insert(TEMPLATE_PATH.to_owned(), FLUX_TEMPLATE.as_bytes().to_vec());
-    Ok(files)
+    assemble(name, content, &BTreeSet::new(), Some(JsonObject::new()))
 }
 
 fn assemble(
     name: &str,
     content: Content,
     listed: &BTreeSet<String>,
-    mut strings: Option<&mut JsonObject>,
+    mut strings: Option<JsonObject>,
 ) -> Result<Files, RenderError> {
     let (has_variants, variants) = match content {
         Content::Same(resources) => (false, BTreeMap::from([("default".to_owned(), resources)])),
@@ -150,8 +149,9 @@ fn assemble(
     };
     let (mut files, mut index, mut required) = (Files::new(), JsonObject::new(), BTreeSet::new());
     let mut first: Option<(String, Files)> = None;
+    let has_secrets = variants.values().flatten().any(|(_, it)| secrets::is_marked(it));
     for (variant, resources) in variants {
-        let Variant { crds, objects } = Variant::of(resources, strings.as_deref_mut())?;
+        let Variant { crds, objects } = Variant::of(resources, strings.as_mut())?;
         let (first_name, first_crds) = first.get_or_insert_with(|| (variant.clone(), crds.clone()));
         let mut paths = crds.keys().chain(first_crds.keys());
         if let Some(path) = paths.find(|path| crds.get(*path) != first_crds.get(*path)) {
@@ -171,7 +171,15 @@ fn assemble(
     let index = json!({ "hasVariants": has_variants, "variants": index, "variables": required });
     let metadata = json!({ "apiVersion": "v2", "name": name, "type": "application", "version": "1.0.0" });
     files.insert("folder.json".to_owned(), index.to_string().into_bytes());
-    files.insert(TEMPLATE_PATH.to_owned(), TEMPLATE.as_bytes().to_vec());
+    let template = if strings.is_some() { FLUX_TEMPLATE } else { TEMPLATE };
+    files.insert(TEMPLATE_PATH.to_owned(), template.as_bytes().to_vec());
+    if let Some(mut strings) = strings {
+        strings.sort_keys();
+        files.insert(STRINGS.to_owned(), Value::from(strings).to_string().into_bytes());
+    }
+    if has_secrets {
+        secrets::wrap(&mut files);
+    }
     files.insert(CHART_YAML.to_owned(), metadata.to_string().into_bytes());
     Ok(files)
 }
@@ -188,9 +196,11 @@ pub fn package(metadata: JsonObject, mut files: Files) -> Result<Package, Render
 }
 
 fn is_of_manifests(files: &Files) -> bool {
-    files
-        .get(TEMPLATE_PATH)
-        .is_some_and(|found| [TEMPLATE, FLUX_TEMPLATE].iter().any(|it| found == it.as_bytes()))
+    [TEMPLATE, FLUX_TEMPLATE, secrets::TEMPLATE].iter().any(|it| has_template(files, it))
+}
+
+fn has_template(files: &Files, template: &str) -> bool {
+    files.get(TEMPLATE_PATH).is_some_and(|it| it == template.as_bytes())
 }
 
 /// Removes the indentation, and moves the CRDs to a subchart, whose files Helm does not store.
@@ -233,7 +243,9 @@ fn package_unchanged(mut metadata: JsonObject, files: &mut Files) -> Result<Pack
     let size_warning = check_storage(files)?;
     let tgz =
         package::pack(&name, files).map_err(|error| RenderError(format!("it cannot be packed: {error}")))?;
-    Ok(Package { name, version, tgz, config: Value::from(metadata).to_string().into_bytes(), size_warning })
+    let config = Value::from(metadata).to_string().into_bytes();
+    let has_encrypted_secrets = has_template(files, secrets::TEMPLATE);
+    Ok(Package { name, version, tgz, config, size_warning, has_encrypted_secrets })
 }
 
 fn hash(files: &Files) -> String {

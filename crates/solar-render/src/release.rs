@@ -74,6 +74,9 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
 
 /// Returns the settings as Flux needs them. Kustomize reads a patch that begins with `[` as JSON, even if it is YAML.
 fn for_flux(mut settings: WorkloadSettings) -> WorkloadSettings {
+    for check in &mut settings.helm.health_check_exprs {
+        check.current = check.current_or_default().unwrap_or_default().to_owned();
+    }
     for HelmPatch { patch, .. } in &mut settings.helm.patches {
         if patch.trim_start().starts_with('[')
             && serde_json::from_str::<serde::de::IgnoredAny>(patch).is_err()

@@ -6,7 +6,11 @@ use crate::objects::{BOOTSTRAP, Condition, HelmRelease};
 use crate::unfinished::Unfinished;
 
 /// The words of errors that no retry fixes, and their remedies.
-const REMEDIES: [(&[&str], &str); 6] = [
+const REMEDIES: [(&[&str], &str); 7] = [
+    (
+        &["no matches for kind \"Kustomization\""],
+        "The cluster lacks Flux's kustomize-controller, which decrypts Secrets: install it",
+    ),
     (
         &["trategy.rollingUpdate: "],
         "The new strategy allows no rollingUpdate, and a server-side apply cannot remove the default one: roll out the earlier \
@@ -129,12 +133,12 @@ fn is_timeout(message: &str) -> bool {
     ["timeout waiting", "timed out", "deadline"].iter().any(|it| message.contains(it))
 }
 
-/// Returns whether the last action of a HelmRelease has failed in the wait for its Pods, and not in a hook.
-pub(crate) fn has_waited_in_vain(release: &HelmRelease) -> bool {
+/// Returns the condition of a HelmRelease whose last action has failed in the wait for its objects, and not in a hook.
+pub(crate) fn failed_wait(release: &HelmRelease) -> Option<&Condition> {
     let is_hook = |message: &str| {
         ["pre-install", "post-install", "pre-upgrade", "post-upgrade"].iter().any(|it| message.contains(it))
     };
-    release.released.iter().chain(&release.common.ready).filter(|it| it.holds == Some(false)).any(|it| {
+    release.released.iter().chain(&release.common.ready).filter(|it| it.holds == Some(false)).find(|it| {
         (is_timeout(&it.message) || it.message.contains("stalled resources")) && !is_hook(&it.message)
     })
 }

@@ -7,8 +7,10 @@
 //! Flux does not look at a workload again once Helm has finished. So its health comes from [`Workloads`].
 
 mod advice;
+mod awaited;
 mod container;
 mod cron;
+mod decryption;
 mod expression;
 mod health;
 mod hooks;

@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::resources::{Resource, Rule};
 use crate::unfinished::Unfinished;
 use crate::workload::Id;
+use crate::{advice, awaited};
 
 /// The name of the top HelmRelease and its OCIRepository.
 pub const BOOTSTRAP: &str = "bootstrap";
@@ -197,6 +198,10 @@ pub struct HelmRelease {
     pub(crate) cron_jobs: Box<[String]>,
     /// Its `healthCheckExprs`.
     pub(crate) rules: Arc<[Rule]>,
+    /// An object that needs a rule, and has none.
+    pub(crate) lacking_rule: Option<String>,
+    /// After a timeout, a sentence about the objects that can have caused it.
+    pub(crate) suspects: Option<String>,
     pub(crate) target_namespace: Option<String>,
 }
 
@@ -244,7 +249,9 @@ impl From<&Value> for HelmRelease {
             .map(|entries| entries.iter().filter_map(Resource::of).collect());
         let cron_jobs = inventory.iter().flatten().filter(|it| it.is("batch", "CronJob"));
         let mut references = object["spec"]["valuesFrom"].as_array().into_iter().flatten();
-        Self {
+        let (rules, objects) =
+            (Rule::all(object, inventory.as_deref()), inventory.as_deref().unwrap_or_default());
+        let release = Self {
             common: Common::of(object),
             owner: annotation(object, "meta.helm.sh/release-name"),
             unique_name: annotation(object, "solar.opendefense.cloud/release"),
@@ -290,9 +297,15 @@ impl From<&Value> for HelmRelease {
             has_objects: status["inventory"]["entries"].as_array().map(|it| !it.is_empty()),
             inventory: inventory.as_ref().map(|entries| entries.iter().filter_map(Id::of).collect()),
             cron_jobs: cron_jobs.map(|it| format!("{}/{}", it.namespace, it.name)).collect(),
-            rules: Rule::all(object, inventory.as_deref()),
+            lacking_rule: Rule::lacking(&rules, objects),
+            rules,
+            suspects: None,
             target_namespace: text(&object["spec"]["targetNamespace"]),
-        }
+        };
+        let decrypts = annotation(object, solar_api::names::DECRYPTS_ANNOTATION).is_some();
+        let suspects =
+            advice::failed_wait(&release).and_then(|it| awaited::suspects(&it.message, objects, decrypts));
+        Self { suspects, ..release }
     }
 }
 

@@ -109,23 +109,33 @@ fn combine(flux: Flux<'_>, mut examination: Option<&mut Examination<'_>>) -> Tar
     }
 }
 
-/// Gives an installed release its health, and any other one the trouble of its Pods as a cause.
+/// Gives an installed release its health, and any other one the trouble of its objects as a cause.
 fn add_health(release: &mut ReportedChart, inners: &[&HelmRelease], examination: &mut Examination<'_>) {
     release.scaled_to_zero = Some(examination.scaled_to_zero(inners)).filter(|count| *count > 0);
+    let has_waited_in_vain = inners.iter().any(|it| advice::failed_wait(it).is_some());
     release.health = match release.state {
         ChartState::Installed => Some(examination.health(inners)),
         ChartState::Installing if release.waits_for.is_none() && !release.is_handed_over => {
             examination.obstacle(inners)
         }
-        ChartState::Failed if inners.iter().any(|it| advice::has_waited_in_vain(it)) => {
+        ChartState::Failed if has_waited_in_vain => {
             examination.obstacle(inners).or_else(|| examination.lack_of_pods(inners))
         }
         _ => None,
     };
-    let cause = release.health.as_ref().and_then(|it| it.message.as_ref());
-    if let (ChartState::Failed, Some(cause), Some(message)) = (release.state, cause, &mut release.message) {
-        *message = fit_ends(&format!("{cause}. {message}"), ReportedChart::MAX_MESSAGE);
+    let Some(message) =
+        release.message.as_mut().filter(|_| release.state == ChartState::Failed && has_waited_in_vain)
+    else {
+        return;
+    };
+    // A Secret that is missing also stops Pods, so the rules come first.
+    let of_pods = release.health.as_ref().and_then(|it| it.message.clone());
+    let mut causes: Vec<_> = examination.broken_rule(inners).into_iter().chain(of_pods).collect();
+    if causes.is_empty() {
+        causes.extend(inners.iter().find_map(|it| it.suspects.clone()));
     }
+    causes.push(std::mem::take(message));
+    *message = fit_ends(&causes.join(". "), ReportedChart::MAX_MESSAGE);
 }
 
 /// Returns the report of a cluster on which no bootstrap chart can run, because of `cause`.

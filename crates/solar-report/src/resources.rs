@@ -9,9 +9,12 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::Value;
 use solar_api::HealthCheck;
+use solar_api::names::DECRYPTS_ANNOTATION;
 
+use crate::advice;
+use crate::decryption::{self, KUSTOMIZATION};
 use crate::expression::Expression;
-use crate::objects::HelmRelease;
+use crate::objects::{HelmRelease, annotation};
 use crate::verdict::{Finding, Kind};
 
 /// The most objects of one rule that are read.
@@ -60,11 +63,19 @@ impl fmt::Display for Resource {
     }
 }
 
-/// An item of `healthCheckExprs`, with the objects that it judges.
+/// How a rule judges.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Criterion<T> {
+    /// By the item of `healthCheckExprs` at this position.
+    Expressions(usize, T),
+    /// By whether a Kustomization has decrypted its Secret.
+    Decryption,
+}
+
+/// An item of `healthCheckExprs`, or the rule for encrypted Secrets, with the objects that it judges.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rule {
-    position: usize,
-    check: HealthCheck,
+    criterion: Criterion<HealthCheck>,
     objects: Vec<Resource>,
     /// What it leaves out, and why.
     gap: Option<String>,
@@ -109,14 +120,33 @@ impl Rule {
             // A chart may have a kind on some clusters only, so a rule without objects is not wrong by itself.
             let mut others = inventory.into_iter().flatten().filter(|_| objects.is_empty());
             let meant = others.find(|it| is_meant_for(&check, it) && !is_judged(it)).cloned();
-            Self { position, check, objects, gap, meant }
+            Self { criterion: Criterion::Expressions(position, check), objects, gap, meant }
         });
-        rules.collect()
+        rules.chain(Self::for_secrets(release, inventory.unwrap_or_default())).collect()
+    }
+
+    fn for_secrets(release: &Value, inventory: &[Resource]) -> Option<Self> {
+        annotation(release, DECRYPTS_ANNOTATION)?;
+        let [group, kind] = KUSTOMIZATION;
+        let mut own = inventory.iter().filter(|it| it.is(group, kind));
+        let objects: Vec<_> = own.by_ref().take(MAX_OBJECTS).cloned().collect();
+        let gap = own.next().map(|_| format!("encrypted Secrets, beyond the first {MAX_OBJECTS}"));
+        (!objects.is_empty()).then_some(Self { criterion: Criterion::Decryption, objects, gap, meant: None })
+    }
+
+    /// Returns a remark about an ExternalSecret in the `inventory` that none of the `rules` judges.
+    pub(crate) fn lacking(rules: &[Self], inventory: &[Resource]) -> Option<String> {
+        let [group, kind] = HealthCheck::EXTERNAL_SECRET;
+        let is_judged = rules.iter().flat_map(Self::objects).any(|it| it.is(group, kind));
+        let object = inventory.iter().find(|it| it.is(group, kind)).filter(|_| !is_judged)?;
+        Some(format!("{object}. Add {} to spec.helm.healthCheckExprs", HealthCheck::FOR_EXTERNAL_SECRETS))
     }
 
     /// Returns the trouble of a rule whose kind or group is misspelt.
     fn mistake(&self) -> Option<State> {
-        let (meant, position) = (self.meant.as_ref()?, self.position);
+        let (meant, Criterion::Expressions(position, _)) = (self.meant.as_ref()?, &self.criterion) else {
+            return None;
+        };
         let slash = if meant.group.is_empty() { "" } else { "/" };
         let message = format!(
             "{meant} is not judged, because spec.helm.healthCheckExprs[{position}] matches no object: set its apiVersion to \
@@ -133,7 +163,11 @@ impl Rule {
 
     /// Parses its expressions.
     pub fn evaluator(&self) -> Evaluator {
-        let HealthCheck { current, in_progress, failed, .. } = &self.check;
+        let Criterion::Expressions(position, HealthCheck { current, in_progress, failed, .. }) =
+            &self.criterion
+        else {
+            return Evaluator(Criterion::Decryption);
+        };
         let fields = [
             (Field::InProgress, in_progress.as_ref()),
             (Field::Failed, failed.as_ref()),
@@ -142,7 +176,7 @@ impl Rule {
         let parsed = fields.into_iter().filter_map(|(field, source)| {
             Some((field, Expression::parse(source.filter(|it| !it.is_empty())?)))
         });
-        Evaluator { position: self.position, expressions: parsed.collect() }
+        Evaluator(Criterion::Expressions(*position, parsed.collect()))
     }
 }
 
@@ -155,10 +189,9 @@ enum Field {
 }
 
 /// The parsed expressions of a [`Rule`].
-pub struct Evaluator {
-    position: usize,
-    expressions: Vec<(Field, Result<Expression, String>)>,
-}
+pub struct Evaluator(Criterion<Vec<Parsed>>);
+
+type Parsed = (Field, Result<Expression, String>);
 
 impl Evaluator {
     /// Judges `resource`, which is the `object`, or has been deleted.
@@ -174,19 +207,24 @@ impl Evaluator {
                 trouble(Kind::Unavailable, "was deleted")
             };
         };
+        let Criterion::Expressions(position, expressions) = &self.0 else {
+            return Outcome(
+                decryption::trouble(object).map_or(State::Healthy, |it| State::Trouble(Kind::Struggling, it)),
+            );
+        };
         // Argo Rollouts writes it as text.
         let observed = &object["status"]["observedGeneration"];
         let observed = observed.as_i64().or_else(|| observed.as_str()?.parse().ok());
         if observed.zip(object["metadata"]["generation"].as_i64()).is_some_and(|(seen, now)| seen != now) {
             return trouble(Kind::Struggling, "has a change that its controller has not seen yet");
         }
-        for (field, expression) in &self.expressions {
+        for (field, expression) in expressions {
             let (name, kind) = match field {
                 Field::InProgress => ("inProgress", Some(Kind::Struggling)),
                 Field::Failed => ("failed", Some(Kind::Failing)),
                 Field::Current => ("current", None),
             };
-            let path = format!("spec.helm.healthCheckExprs[{}].{name}", self.position);
+            let path = format!("spec.helm.healthCheckExprs[{position}].{name}");
             match (expression.as_ref().map_err(Clone::clone).and_then(|it| it.holds_for(object)), kind) {
                 (Ok(false), _) => {}
                 (Ok(true), None) => return Outcome(State::Healthy),
@@ -197,10 +235,7 @@ impl Evaluator {
                 }
             }
         }
-        trouble(
-            Kind::Struggling,
-            &format!("does not meet spec.helm.healthCheckExprs[{}].current", self.position),
-        )
+        trouble(Kind::Struggling, &format!("does not meet spec.helm.healthCheckExprs[{position}].current"))
     }
 }
 
@@ -229,15 +264,16 @@ impl Outcome {
     }
 }
 
-/// The rules of all installed workloads, each with its Helm revision, by the names of their HelmReleases.
+/// The rules of all workloads that are installed, or for which Helm has waited in vain, each with its Helm revision, by the names of their HelmReleases.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checks(BTreeMap<String, (i64, Arc<[Rule]>)>);
 
 impl Checks {
     /// Returns what `releases` ask for.
     pub fn of(releases: &BTreeMap<String, HelmRelease>) -> Self {
+        let has_objects = |it: &HelmRelease| it.deployed.is_some() || advice::failed_wait(it).is_some();
         let checked =
-            releases.iter().filter(|(_, it)| it.is_workload && it.deployed.is_some() && !it.rules.is_empty());
+            releases.iter().filter(|(_, it)| it.is_workload && !it.rules.is_empty() && has_objects(it));
         Self(checked.map(|(name, it)| (name.clone(), (it.revision(), it.rules.clone()))).collect())
     }
 

@@ -47,6 +47,8 @@ pub struct Installation<'a> {
     pub values: Vec<&'a str>,
     /// Whether Flux runs its tests.
     pub runs_tests: bool,
+    /// Whether its Release has `spec.decryption`.
+    pub decrypts: bool,
 }
 
 /// An installation whose files are written.
@@ -78,6 +80,7 @@ impl Helm<'_> {
             flags.push(format!("--values={number}.yaml"));
         }
         flags.extend((!installation.runs_tests).then(|| "--skip-tests".to_owned()));
+        flags.extend(installation.decrypts.then(|| solar_render::folder::DECRYPTION_FLAG.to_owned()));
         Ok(Prepared { workplace, flags, release_name: installation.release_name })
     }
 

@@ -22,6 +22,7 @@ mod program;
 mod render;
 mod review;
 mod sample;
+mod secrets;
 mod shared;
 mod summary;
 pub mod text;

@@ -9,7 +9,7 @@ use crate::helm::{Helm, Installation, SKIP_SCHEMA};
 use crate::objects::{self, Objects};
 use crate::private::Private;
 use crate::program::{Failure, parse};
-use crate::{Chart, Side, patches};
+use crate::{Chart, Side, patches, secrets};
 
 /// It stands for a value that `valuesFrom` reads on the cluster.
 pub(crate) const FROM_CLUSTER: &str = "from-the-cluster";
@@ -42,6 +42,7 @@ pub(crate) async fn objects(
         namespace: &setup.namespace,
         values: setup.values.iter().map(String::as_str).chain(side.own.as_deref()).collect(),
         runs_tests: settings.helm.test != Some(false),
+        decrypts: settings.decryption.is_some(),
     };
     let mut prepared = helm.prepare(&installation)?;
     prepared.workplace.private = Private::of(&installation.values);
@@ -87,9 +88,20 @@ pub(crate) async fn objects(
     }
     let patched = async |objects| patches::apply(&prepared.workplace, objects, &settings.helm.patches).await;
     // The checks need the objects without masks, and the data of Secrets in Base64.
-    let checked = if checked == templated { None } else { Some(patched(checked).await?) };
-    let templated = patched(templated).await?;
+    let mut checked = if checked == templated { None } else { Some(patched(checked).await?) };
+    let mut templated = patched(templated).await?;
+    if installation.decrypts {
+        checked.get_or_insert_with(|| templated.clone()).iter_mut().for_each(secrets::for_checks);
+        for object in &mut templated {
+            secrets::for_comparison(object, settings.helm.keep.as_deref().unwrap_or_default());
+        }
+    }
     let apis = Apis { version: helm.kube_version, listed: kinds, are_probed: chart.probes_apis };
-    faults.extend(faults::find(checked.as_ref().unwrap_or(&templated), &definitions, &apis));
+    faults.extend(faults::find(
+        checked.as_ref().unwrap_or(&templated),
+        &definitions,
+        &setup.namespace,
+        &apis,
+    ));
     Ok(Rendering { objects: objects::collect(definitions, templated, &setup.namespace), faults })
 }

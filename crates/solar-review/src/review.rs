@@ -19,7 +19,7 @@ use crate::shared::{self, Rendered};
 use crate::summary::{self, Comparison, Finding, Part};
 use crate::{
     Address, Chart, Charts, Job, NoChart, Review, Setup, Side, difference, job, neighbours, render, sample,
-    upgrade,
+    secrets, upgrade,
 };
 
 /// How to render.
@@ -257,9 +257,14 @@ impl Reviewer<'_> {
         }
         if let Some((old, new)) = old.zip(new) {
             upgrade::mark_emptied(&mut objects, old, new);
+            secrets::mark_new_owners(&mut objects, old, new);
             if settings.is_some_and(|it| faults::applies_on_server(earlier, it)) {
                 upgrade::mark_stuck_strategies(&mut objects, old, new);
             }
+        }
+        let mut faults = faults.unwrap_or_default();
+        if let Some((new, settings)) = new.zip(settings) {
+            faults.warnings.extend(secrets::untried(&objects, new, &settings.helm));
         }
         let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);
         let left_behind = settings.filter(|it| gains_kept && !it.helm.take_ownership).map(|_| LEFT_BEHIND);
@@ -267,7 +272,7 @@ impl Reviewer<'_> {
         Finding::Compared(Comparison {
             charts: [chart_before, chart_after].map(|it| Some(it?.title.clone())),
             objects,
-            faults: faults.unwrap_or_default(),
+            faults,
             random: random.collect(),
             has_secret: [old, new].into_iter().flatten().flat_map(Objects::keys).any(Key::is_secret),
             unseen: of_chart.chain(values_from).chain(left_behind).collect(),

@@ -34,7 +34,7 @@ fn weight(Object { role, value }: &Object) -> Weight {
     }
 }
 
-fn mark(changes: &mut [ObjectChange], key: &Key, danger: &str) {
+pub(crate) fn mark(changes: &mut [ObjectChange], key: &Key, danger: &str) {
     let is_meant = |it: &&mut ObjectChange| {
         [&it.group, &it.kind, &it.namespace, &it.name] == [&key.group, &key.kind, &key.namespace, &key.name]
     };

@@ -30,9 +30,6 @@ const UNFINISHED: u8 = 3;
 
 /// Returns a line about the objects that the reports of the Release leave out, or nothing.
 async fn unchecked(subject: &Subject<'_>) -> String {
-    if subject.release.spec.helm.health_check_exprs.is_empty() {
-        return String::new();
-    }
     let unique_name = subject.release.status.as_ref().and_then(|it| it.effective_unique_name.as_deref());
     let source = Source::new(subject.client.clone(), None);
     let all = source.fetch(|snapshot| snapshot.unchecked_for(&subject.name, unique_name)).await;

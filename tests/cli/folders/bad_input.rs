@@ -129,7 +129,7 @@ fn one_run_finds_all_errors_and_each_names_its_file_and_its_cause() {
         ("nameless", "nameless/a.yaml: a Pod has no metadata.name"),
         ("nested", "nested/base/kustomization.yaml lies in a folder of plain manifests"),
         ("ignored", "git ignores ignored"),
-        ("sops", "sops/a.yaml: it is encrypted with SOPS"),
+        ("sops", "sops/a.yaml: a is encrypted with SOPS"),
         ("sops-env", "secretGenerator: sops-env/a.env: it is encrypted with SOPS"),
         ("sops-chart", "sops-chart/secrets.yaml: it is encrypted with SOPS"),
         ("linked", "linked/a.yaml is a link that leads outside the root"),

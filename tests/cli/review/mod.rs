@@ -4,6 +4,7 @@ mod bad_input;
 mod faults;
 mod objects;
 mod registries;
+mod secrets;
 mod states;
 mod upgrades;
 

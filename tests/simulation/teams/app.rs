@@ -230,6 +230,7 @@ impl App {
                 let stages = json!([{ "name": "canary", "targetSelector": canary, "soak": "10s" }]);
                 spec["rollout"] = json!({ "firstInstall": "Staged", "undoAfter": "1m", "stages": stages });
             }
+            DATABASE => spec["decryption"] = json!({ "secretRef": { "name": "sops-keys" } }),
             PROXY => {
                 spec["priority"] = 10.into();
                 spec["antiAffinity"] = json!({ "matchLabels": { "chart": CACHE } });
@@ -246,7 +247,11 @@ impl App {
                 spec["antiAffinity"] = json!({ "matchExpressions": [{ "key": "chart", "operator": "NotIn", "values": [CART] }] });
             }
             Some(Mistake::ForeignSecret) => {
-                spec["valuesFrom"] = json!([{ "kind": "Secret", "name": "db-login", "optional": true }]);
+                if self.is_safe {
+                    spec["decryption"] = json!({ "secretRef": { "name": "sops-keys" } });
+                } else {
+                    spec["valuesFrom"] = json!([{ "kind": "Secret", "name": "db-login", "optional": true }]);
+                }
                 spec["values"]["readsForeignSecret"] = true.into();
             }
             Some(Mistake::ForeignSource) if self.source != Source::ComponentVersion => {

@@ -16,6 +16,7 @@ pub mod repository;
 pub mod scene;
 pub mod signing;
 mod simulation;
+pub mod sops;
 pub mod status_edits;
 pub mod test_cluster;
 pub mod writes;

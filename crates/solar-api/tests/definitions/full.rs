@@ -74,6 +74,7 @@ fn with_settings(mut spec: Value) -> Value {
     spec["dependsOn"] = json!([{ "name": "db" }]);
     spec["valuesFrom"] = json!([{ "kind": "Secret", "name": "login", "valuesKey": "key", "targetPath": "a.b[0]", "optional": true }]);
     spec["deletionPolicy"] = json!("Keep");
+    spec["decryption"] = json!({ "secretRef": { "name": "sops-keys" } });
     spec["helm"] = json!({
         "releaseName": "web", "storageNamespace": "apps", "timeout": "20m", "test": false, "crds": "Skip",
         "takeOwnership": true, "serverSideApply": false, "serviceAccountName": "installer", "namespaceLabels": { "team": "web" },

@@ -53,6 +53,17 @@ pub fn check(settings: &WorkloadSettings, target_namespace: &str) -> Result<(), 
     for (at, reference) in settings.values_from.iter().enumerate() {
         object_name(&format!("spec.valuesFrom[{at}].name"), &reference.name)?;
     }
+    if let Some(decryption) = &settings.decryption {
+        if settings.helm.disable_wait {
+            return Err("spec.helm.disableWait would let a Secret pass that Flux cannot decrypt: remove it, or move the \
+                        encrypted Secrets to a Release of their own"
+                .to_owned());
+        }
+        decryption
+            .secret_ref
+            .iter()
+            .try_for_each(|it| object_name("spec.decryption.secretRef.name", &it.name))?;
+    }
     check_helm(&settings.helm, target_namespace).map_err(|fault| format!("spec.helm.{fault}"))
 }
 
@@ -72,6 +83,11 @@ fn check_helm(helm: &HelmSettings, target_namespace: &str) -> Result<(), String>
         return Err(
             "healthCheckExprs has no effect with spec.helm.disableWait: remove one of them".to_owned()
         );
+    }
+    if let Some(at) = helm.health_check_exprs.iter().position(|it| it.current_or_default().is_none()) {
+        return Err(format!(
+            "healthCheckExprs[{at}].current is missing: only an ExternalSecret of external-secrets.io has a default"
+        ));
     }
     helm.service_account_name.iter().try_for_each(|name| object_name("serviceAccountName", name))?;
     let is_kind =
@@ -172,11 +188,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn decryption_needs_a_valid_name_and_the_wait_of_helm() {
+        for (decryption, helm, expected) in [
+            (json!({ "secretRef": { "name": "sops-keys" } }), json!({}), ""),
+            (json!({}), json!({}), ""),
+            (json!({ "secretRef": { "name": "A b" } }), json!({}), "spec.decryption.secretRef.name"),
+            (json!({}), json!({ "disableWait": true }), "spec.helm.disableWait"),
+        ] {
+            let settings = serde_json::from_value(json!({ "decryption": decryption, "helm": helm })).unwrap();
+            let fault = check(&settings, "web").err().unwrap_or_default();
+            assert_eq!(fault.split(' ').next(), Some(expected));
+        }
+    }
+
+    #[test]
     fn a_wrong_setting_is_named() {
         let patch =
             |text: &str| json!({ "patches": [{ "patch": text, "target": { "kind": "Deployment" } }] });
         let bare = |text: &str| json!({ "patches": [{ "patch": text }] });
         let ignore = |rule| json!({ "driftDetection": { "ignore": [rule] } });
+        let rule =
+            |group: &str, kind: &str| json!({ "healthCheckExprs": [{ "apiVersion": group, "kind": kind }] });
         let object = "kind: Deployment\nmetadata: {name: web}\n";
         for (helm, said) in [
             (json!({ "timeout": "1h30m", "namespaceLabels": { "a.io/b": "" } }), None),
@@ -184,6 +216,9 @@ mod tests {
             (json!({ "keep": ["*", "Namespace"] }), None),
             (json!({ "keep": ["Config*"] }), Some("keep has \"Config*\"")),
             (json!({ "keep": ["all"] }), Some("keep has \"all\"")),
+            (rule("external-secrets.io/v1beta1", "ExternalSecret"), None),
+            (rule("external-secrets.io", "ExternalSecret"), Some("healthCheckExprs[0].current is missing")),
+            (rule("cert-manager.io/v1", "Certificate"), Some("healthCheckExprs[0].current is missing")),
             (json!({ "timeout": "0s" }), Some("timeout \"0s\" is not")),
             (json!({ "timeout": "99999999999h" }), Some("timeout")),
             (json!({ "releaseName": "bootstrap" }), Some("releaseName")),

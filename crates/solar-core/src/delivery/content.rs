@@ -55,6 +55,7 @@ impl Content {
             values_from: _,
             depends_on: _,
             deletion_policy: _,
+            decryption: _,
             helm: _,
             // It only counts through the fields that it fills.
             defaults: _,

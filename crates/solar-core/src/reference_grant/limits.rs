@@ -122,6 +122,13 @@ fn excess(limits: &GrantLimits, target_namespace: &str, settings: &WorkloadSetti
     {
         return Some(format!("spec.valuesFrom[{at}].name must begin with {prefix}"));
     }
+    if settings.decryption.is_some() {
+        return Some(
+            "spec.decryption needs a Kustomization in the namespace of Flux, which could act with the rights of Flux: deliver an \
+             ExternalSecret instead"
+                .to_owned(),
+        );
+    }
     let is_reserved = |name: &str| name == "bootstrap" || name.starts_with("bootstrap-");
     if settings.helm.release_name.as_deref().is_some_and(is_reserved)
         && settings.helm.storage_namespace.as_deref().is_none_or(|it| it == FLUX_NAMESPACE)
@@ -275,6 +282,8 @@ mod tests {
             (vec![own()], reading("bakery-db"), "fleet/0"),
             (vec![own()], reading("garage-db"), "spec.valuesFrom[0].name"),
             (vec![own()], labels(), "fleet/0"),
+            (vec![json!({ "namespaces": ["*"] })], json!({ "decryption": {} }), "spec.decryption needs"),
+            (vec![own(), Value::Null], json!({ "decryption": {} }), "no limits"),
             (vec![json!({ "serviceAccountName": "bakery" })], labels(), "spec.helm.namespaceLabels"),
             (vec![own(), other()], within("garage"), "fleet/1"),
             (vec![own(), other()], reading("garage-db"), "spec.valuesFrom[0].name"),

@@ -93,7 +93,9 @@ impl Examination<'_> {
         let restarts = restarts.into_iter().max_by_key(|it| it.times.last().copied());
         let contents = self.contents(inners).map(str::to_owned);
         let count = findings.len();
-        let unjudged = inners.iter().find_map(|it| self.workloads.checked.unchecked(&it.common.name));
+        let unjudged = inners.iter().find_map(|it| {
+            self.workloads.checked.unchecked(&it.common.name).or_else(|| it.lacking_rule.clone())
+        });
         let unchecked = unjudged.as_deref().map(|it| fit(it, Health::MAX_UNCHECKED));
         // The time before the installation was that of another revision.
         let installed = inners.iter().filter_map(|inner| inner.common.ready.as_ref()?.since).max();
@@ -177,6 +179,12 @@ impl Examination<'_> {
     pub fn obstacle(&mut self, inners: &[&HelmRelease]) -> Option<Health> {
         let found: Vec<_> = inners.iter().filter_map(|inner| self.obstacle_of(inner)).collect();
         worst(found).map(unhealthy)
+    }
+
+    /// Returns what the rules of `inners` have found in one of their objects.
+    pub fn broken_rule(&self, inners: &[&HelmRelease]) -> Option<String> {
+        worst(inners.iter().flat_map(|it| self.workloads.checked.findings(&it.common.name)))
+            .map(|it| it.message)
     }
 
     /// Returns a workload for whose Pods Helm has waited in vain, because they do not exist. Only its events say why.

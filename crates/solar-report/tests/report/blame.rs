@@ -353,3 +353,44 @@ fn a_rule_without_objects_is_a_remark_unless_it_is_misspelt() {
         assert!(health.unchecked.unwrap().contains("[0], because the workload has no"), "{rules:?}");
     }
 }
+
+#[test]
+fn an_external_secret_without_a_rule_is_named_as_not_checked() {
+    let rule = json!({ "apiVersion": "external-secrets.io/v1", "kind": "ExternalSecret", "current": "true" });
+    for (rules, is_named) in [(json!([]), true), (json!([rule]), false)] {
+        let entries = json!([{ "id": "web_db_external-secrets.io_ExternalSecret", "v": "v1" }]);
+        let release = json!({ "spec": { "healthCheckExprs": rules }, "status": { "inventory": { "entries": entries } } });
+        let unchecked = Agent::new(release).health(at(100)).unchecked;
+        assert_eq!(
+            unchecked.is_some_and(|it| it.starts_with("ExternalSecret web/db. Add {apiVersion")),
+            is_named
+        );
+    }
+}
+
+#[test]
+fn a_timeout_names_the_secret_that_flux_cannot_decrypt() {
+    let entries =
+        json!([{ "id": "flux-system_web.db_kustomize.toolkit.fluxcd.io_Kustomization", "v": "v1" }]);
+    let annotated = |text: &str| json!({ "annotations": { solar_api::names::DECRYPTS_ANNOTATION: text } });
+    let first = json!({ "metadata": annotated("true"), "status": { "inventory": { "entries": entries }, "history": [] } });
+    let release = with(timed_out(), first);
+    let checks = Checks::of(&of_kind(&objects_after(&[(INNER, release.clone())]), "HelmRelease"));
+    let [(name, rule)] = checks.rules().collect::<Vec<_>>()[..] else { panic!("{checks:?}") };
+    let failed = json!({ "metadata": annotated("web/db"), "status": { "conditions": [condition("Ready", "False", "BuildFailed", "hunter2")] } });
+    for (outcome, start) in [
+        (
+            rule.evaluator().judge(&rule.objects()[0], Some(&failed)),
+            "The encrypted Secret web/db is not applied",
+        ),
+        (
+            Outcome::forbidden(&rule.objects()[0], "kustomizations"),
+            "Helm may have waited for Kustomization flux-system/web.db",
+        ),
+    ] {
+        let mut agent = Agent::new(release.clone());
+        agent.workloads.set_checked(checks.clone(), vec![(name.to_owned(), outcome)], at(100));
+        let message = agent.entry(at(100)).message.unwrap();
+        assert!(message.starts_with(start) && !message.contains("hunter2"), "{message}");
+    }
+}

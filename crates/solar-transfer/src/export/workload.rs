@@ -122,6 +122,7 @@ impl Search<'_> {
             namespace: if namespace.is_empty() { FLUX_NAMESPACE } else { namespace },
             values: content.values.iter().chain(&from_target).map(String::as_str).collect(),
             runs_tests: helm.test != Some(false),
+            decrypts: content.settings.decryption.is_some(),
         };
         let Rendered { objects, upgrade_failure, on_older_cluster, older_failure } =
             self.helm.render(&installation).await?;

@@ -427,6 +427,25 @@ fn kept_kinds_are_patched_before_the_patches_of_the_user() {
 }
 
 #[test]
+fn keeping_all_kinds_only_adds_an_annotation() {
+    let (Some(helm), Some(kustomize)) = (Helm::find(), test_bed::tool("kustomize")) else { return };
+    let mut config = charts::release();
+    config.settings = serde_json::from_value(json!({"helm": {"keep": ["*"]}})).expect("settings");
+    let mut spec = helm.template("edge", &render_release(&config).expect("a chart"))[1]["spec"].take();
+    let mut kustomization = spec["postRenderers"][0]["kustomize"].take();
+    kustomization["resources"] = json!(["service.json"]);
+    let ports = json!([{"name": "udp", "port": 53, "protocol": "UDP"}, {"name": "tcp", "port": 53}]);
+    let mut service =
+        json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "dns"}, "spec": {"ports": ports}});
+    for (name, content) in [("kustomization.yaml", &kustomization), ("service.json", &service)] {
+        fs::write(helm.folder.path().join(name), content.to_string()).expect("a writable folder");
+    }
+    let built = Command::new(kustomize).arg("build").arg(helm.folder.path()).output().expect("kustomize");
+    service["metadata"]["annotations"] = json!({"helm.sh/resource-policy": "keep"});
+    assert_eq!(serde_yaml_ng::from_slice::<Value>(&built.stdout).expect("YAML"), service);
+}
+
+#[test]
 fn a_list_of_operations_in_flow_style_does_not_look_like_json() {
     let Some(helm) = Helm::find() else { return };
     let mut config = charts::release();
