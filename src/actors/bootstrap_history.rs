@@ -111,7 +111,7 @@ pub(super) async fn is_trusted(
     let registry = app.cache.read().registries.get(&target.registry).cloned()?;
     let Some(secret) = &registry.signing else { return Some(true) };
     let keys = signing::keys(app, &secret.name, &target.meta.name).await.ok()?;
-    let manifest = app.registry.manifest(endpoint, repository, &Reference::tag(tag)).await.ok()??;
+    let manifest = app.patient_registry.manifest(endpoint, repository, &Reference::tag(tag)).await.ok()??;
     is_signed(app, endpoint, repository, &manifest, &keys).await.ok()
 }
 
@@ -131,7 +131,8 @@ async fn is_signed(
     keys: &TargetKeys,
 ) -> Result<bool, OciError> {
     for envelope in keys.sign(MANIFEST_MEDIA_TYPE, manifest.digest.as_str(), manifest.bytes.len()) {
-        let stored = app.registry.blob(endpoint, repository, &Digest::of(&envelope.jws), MAX_CHART).await?;
+        let stored =
+            app.patient_registry.blob(endpoint, repository, &Digest::of(&envelope.jws), MAX_CHART).await?;
         if stored.is_some_and(|stored| stored == envelope.jws) {
             return Ok(true);
         }
@@ -184,10 +185,10 @@ async fn pull(
     tag: &str,
 ) -> Result<Option<(Manifest, Bytes)>, OciError> {
     let pulled = async {
-        let manifest = app.registry.manifest(endpoint, repository, &Reference::tag(tag)).await?;
+        let manifest = app.patient_registry.manifest(endpoint, repository, &Reference::tag(tag)).await?;
         let layer = manifest.as_ref().and_then(|manifest| chart_layer(&manifest.bytes));
         let Some((layer, _)) = layer.filter(|(_, size)| *size <= MAX_CHART as u64) else { return Ok(None) };
-        Ok(manifest.zip(app.registry.blob(endpoint, repository, &layer, MAX_CHART).await?))
+        Ok(manifest.zip(app.patient_registry.blob(endpoint, repository, &layer, MAX_CHART).await?))
     };
     pulled.await.or_else(|error: OciError| if error.is_unauthorized() { Ok(None) } else { Err(error) })
 }

@@ -28,7 +28,7 @@ pub async fn versions(
     known: i64,
 ) -> Result<Versions, OciError> {
     let asked = app.now();
-    let refused = match app.registry.certain_tags(endpoint, repository).await {
+    let refused = match app.patient_registry.certain_tags(endpoint, repository).await {
         Ok(tags) => {
             // With a RenderArtifact, a push may be on its way.
             if tags.as_ref().is_some_and(Vec::is_empty) && known == 0 {
@@ -50,7 +50,11 @@ pub async fn versions(
     let mut existing: BTreeSet<i64> = [known - 1, known].into_iter().filter(|version| *version > 0).collect();
     // After a restore, later charts follow. With a wrong password, the registry refuses these requests, too.
     for version in known + 1..=known + MAX_PROBES {
-        match app.registry.head(endpoint, repository, &Reference::tag(layout::bootstrap_tag(version))).await {
+        match app
+            .patient_registry
+            .head(endpoint, repository, &Reference::tag(layout::bootstrap_tag(version)))
+            .await
+        {
             Ok(Some(_)) => existing.insert(version),
             Ok(None) => break,
             Err(_) => return Err(refused),

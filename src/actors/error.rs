@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use object_actors::{Failure, Retry, Undelivered};
-use oci_registry::{OciError, OciErrorKind, UntagError};
+use oci_registry::{OciError, UntagError};
 use solar_api::conditions::{available, oci_cleanup, registry_ready};
 use solar_core::actor::ActorKey;
 use solar_core::backoff::FailedCheck;
@@ -230,13 +230,12 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
             }
         }
         Failed::Descriptor { error, interval } => {
-            let is_throttled = matches!(error.kind, OciErrorKind::Throttled { .. });
             let pause = Retry::backoff(interval).not_before(error.retry_after());
             Consequence {
                 label: "unreachable",
                 reason: Some(available::REGISTRY_UNREACHABLE),
                 event: None,
-                retry: is_throttled.then_some(pause),
+                retry: error.is_throttled().then_some(pause),
             }
         }
     }
@@ -298,6 +297,14 @@ pub enum CleanupFailure {
 }
 
 impl CleanupFailure {
+    /// Returns the error of the registry, if a request failed.
+    pub fn oci_error(&self) -> Option<&OciError> {
+        match self {
+            Self::Untag(error) => error.oci_error(),
+            Self::Access(_) | Self::OtherHost { .. } | Self::TimedOut(_) => None,
+        }
+    }
+
     /// Returns what the failure says about the tag.
     pub fn problem(&self) -> CleanupProblem {
         match self {
@@ -365,6 +372,8 @@ pub enum JobEnd {
     },
     /// The registry answered 401 or 403.
     Unauthorized(String),
+    /// The registry answered 429. The job turns that into a wait, unless it has lasted for minutes.
+    Throttled(Box<OciError>),
 }
 
 impl From<JobEnd> for JobOutcome {
@@ -378,6 +387,10 @@ impl From<JobEnd> for JobOutcome {
             }
             JobEnd::Registry { cause, message, retry_after } => {
                 Self::Failed { fault: Fault::Registry { cause, retry_after }, message }
+            }
+            JobEnd::Throttled(error) => {
+                let (cause, retry_after) = (access::failing_host(&error), error.retry_after());
+                Self::Failed { fault: Fault::Registry { cause, retry_after }, message: error.to_string() }
             }
             JobEnd::External { message, retry_after } => {
                 Self::Failed { fault: Fault::External { retry_after }, message }
@@ -407,6 +420,9 @@ impl From<OciError> for JobEnd {
     fn from(error: OciError) -> Self {
         if error.is_unauthorized() {
             return Self::Unauthorized(error.to_string());
+        }
+        if error.is_throttled() {
+            return Self::Throttled(Box::new(error));
         }
         let cause = access::failing_host(&error);
         Self::Registry { cause, message: error.to_string(), retry_after: error.retry_after() }
@@ -439,7 +455,7 @@ fn package_refusal(error: &ApiError) -> Option<String> {
 #[cfg(test)]
 #[allow(clippy::unnested_or_patterns, reason = "the patterns of a table are joined by a macro")]
 mod tests {
-    use oci_registry::Operation;
+    use oci_registry::{OciErrorKind, Operation};
     use solar_core::target::TARGET;
 
     use super::*;
@@ -610,7 +626,7 @@ mod tests {
             JobEnd::Outcome(_) = JobEnd::Outcome(JobOutcome::Stale) => None,
             JobEnd::Input(_) = JobEnd::Input(text()) => Some(Fault::Input),
             JobEnd::TagTaken(_) = JobEnd::TagTaken(text()) => Some(Fault::TagTaken),
-            JobEnd::Registry { retry_after: Some(_), .. } = throttled_registry().into() => blames(host(), Some(Duration::from_secs(90))),
+            JobEnd::Throttled(_) = throttled_registry().into() => blames(host(), Some(Duration::from_secs(90))),
             JobEnd::Registry { .. } = AccessError::SecretNotFound(one()).into() => blames(Cause::Secret { name: one(), registry: None }, None),
             JobEnd::External { .. } = AccessError::RegistryNotFound(one()).into() => external(None),
             JobEnd::Unauthorized(_) = OciError { kind: OciErrorKind::Forbidden { code: None }, ..throttled_registry() }.into() => external(None),

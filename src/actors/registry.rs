@@ -21,6 +21,7 @@ use solar_core::registry::{
     self, CachedRegistry, Checked, Extent, Finding, PROBLEM_EVENT, READY_EVENT, REGISTRY, RegistryStep, Scope,
 };
 use solar_core::summary::observed_generation;
+use tokio::time::error::Elapsed;
 
 use super::access::{self, AccessError};
 use super::app::App;
@@ -230,8 +231,7 @@ async fn check(
                 Extent::WithoutPush(earlier) if earlier != secret => Extent::Full,
                 extent => extent,
             };
-            let finding = match tokio::time::timeout(TIMEOUT, try_out(&app, &endpoint, &scope, extent)).await
-            {
+            let finding = match try_out_between_pauses(&app, &endpoint, &scope, extent).await {
                 Ok(Ok(())) => (Finding::Works, None),
                 Ok(Err(failure)) => failed(&app, &registry, &failure),
                 Err(_) => {
@@ -246,6 +246,23 @@ async fn check(
     let mut checked = Checked::new(&registry, &scope, extent, &finding, secret);
     checked.blamed = blamed;
     Ok(Found::Registry(Box::new(checked)))
+}
+
+/// Repeats [`try_out`] until it ends without a 429, or until that is a failure. Each attempt has a time limit.
+async fn try_out_between_pauses(
+    app: &App,
+    endpoint: &Endpoint,
+    scope: &Scope,
+    extent: Extent,
+) -> Result<Result<(), RegistryFailure>, Elapsed> {
+    loop {
+        let result = tokio::time::timeout(TIMEOUT, try_out(app, endpoint, scope, extent)).await?;
+        let error = result.as_ref().err().and_then(RegistryFailure::oci_error);
+        match error.and_then(|error| app.registry.wait_after(error)) {
+            Some(wait) => tokio::time::sleep(wait).await,
+            None => return Ok(result),
+        }
+    }
 }
 
 /// Logs in. If the scope includes charts, also tries to push, as far as `extent` says, and to delete.

@@ -199,6 +199,11 @@ impl RegistryActor {
                 }
                 break;
             };
+            // A push or a scan may have got the 429.
+            if let Some(rest) = self.app.descriptors.pause_of(&host) {
+                self.turns.pause(&host, Some(rest), rest, now);
+                continue;
+            }
             if let Err(wait) = self.bucket.take() {
                 self.serve_later(ctx, wait);
                 break;

@@ -13,7 +13,7 @@ use solar_core::event::NewEvent;
 use solar_core::object::ObjectName;
 use solar_core::pending::PendingWrite;
 use solar_core::render_task::{
-    self, CachedRenderTask, RENDER_TASK, TaskMemory, TaskStep, TaskView, is_owned_by_target,
+    self, CachedRenderTask, JobOutcome, RENDER_TASK, TaskMemory, TaskStep, TaskView, is_owned_by_target,
 };
 
 use super::access;
@@ -154,7 +154,11 @@ fn handle_messages(ctx: &mut Context<RenderTaskKind>, task: Option<&CachedRender
                     let jitter = ctx.rng.f64();
                     let cache = ctx.app.cache.read();
                     let around = fingerprint(&cache, task);
+                    let is_put_off = matches!(outcome, JobOutcome::PushDenied { .. });
                     ctx.memory().core.job_ended(&view(&ctx.app, &cache, task, &around), outcome, now, jitter);
+                    if is_put_off && ctx.app.registry.pause_of(&task.coordinates.base_url).is_some() {
+                        ctx.memory().core.throttled();
+                    }
                 }
                 // The outcome of an earlier task of this name is ignored.
                 None => ctx.memory().core.answered(),

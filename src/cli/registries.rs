@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use solar_command::terminal::warn;
 use solar_transfer::{Registries, Threads};
 
 use crate::adapters::rng;
@@ -22,6 +23,11 @@ impl RegistryArgs {
     /// Reads the files. Sends no request yet.
     pub(super) fn open(&self, threads: Threads) -> Result<Registries, String> {
         let jitter = rng::seeded(std::process::id().into(), "transfers");
-        Registries::open(self.registry_config.as_deref(), self.registry_ca_file.as_deref(), threads, jitter)
+        let (config, ca_file) = (self.registry_config.as_deref(), self.registry_ca_file.as_deref());
+        let mut registries = Registries::open(config, ca_file, threads, jitter)?;
+        registries.client = registries.client.patient().with_pauses(|host, pause| {
+            warn(&format!("{host} has answered 429 (too many requests): waiting {} s", pause.as_secs()));
+        });
+        Ok(registries)
     }
 }

@@ -258,9 +258,9 @@ fn retry_after_is_honoured_after_a_restart_of_the_registry_actor() {
         sim.until("the registry actor has failed", |_| *ends.lock().unwrap() >= 3).await;
         tokio::time::sleep(Duration::from_secs(115)).await;
         assert_eq!(current(&sim).restarts, 1);
-        assert_eq!(log.lock().unwrap().len(), 4);
+        assert_eq!(log.lock().unwrap().len(), 1, "the other three find the host paused");
         tokio::time::sleep(Duration::from_secs(10)).await;
-        assert_eq!(log.lock().unwrap().len(), 5, "then there is one check");
+        assert_eq!(log.lock().unwrap().len(), 2, "then there is one check");
         sim.shut_down().await;
     });
 }

@@ -8,7 +8,7 @@ use std::fs;
 use std::io::Cursor;
 use std::process::{Command, Output};
 
-use oci_embedded::{Access, Behaviour, RegistryOperation, RegistryStore};
+use oci_embedded::{Access, Behaviour, Fault, RegistryOperation, RegistryStore};
 use oci_registry::image_layout::{self, Inventory, LayoutFile, hex};
 use oci_registry::{Artifact, Blob, Credentials, Digest, Endpoint, Reference};
 use serde_json::{Value, json};
@@ -525,4 +525,25 @@ fn the_signed_charts_of_a_controller_arrive_where_bootstrap_points_flux() {
     assert!(status(&source).contains("On fleet/edge-1, the trusted keys are not"));
     source["spec"]["verify"].take();
     assert!(status(&source).contains("On fleet/edge-1, signatures are not verified"));
+}
+
+#[test]
+fn an_import_waits_for_a_registry_that_answers_429() {
+    let scene = Scene::new();
+    let exported = scene.export("one.tar", &[]);
+    assert!(exported.status.success(), "{}", text(&exported.stderr));
+    // More refusals of one request than ordinary retries survive.
+    let (mut refused, mut left) = (None, 4);
+    scene.site.store.set_faults(move |info| {
+        let is_refused = info.operation == RegistryOperation::PutManifest
+            && *refused.get_or_insert_with(|| info.repository.clone()) == info.repository
+            && left > 0;
+        left -= u32::from(is_refused);
+        if is_refused { Fault::Status { status: 429, code: "", retry_after: Some(1) } } else { Fault::None }
+    });
+    let imported = scene.import("one.tar");
+    let said = text(&imported.stderr);
+    assert!(imported.status.success(), "{said}");
+    let waits = format!("{} has answered 429 (too many requests): waiting 1 s", scene.site.endpoint.host);
+    assert!(said.contains(&waits), "{said}");
 }

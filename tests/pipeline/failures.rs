@@ -392,9 +392,8 @@ fn a_long_retry_after_of_the_registry_ends_the_attempt_and_is_honoured() {
             1 => Fault::Status { status: 429, code: "", retry_after: Some(90) },
             _ => Fault::None,
         });
-        let message = until_failed(&sim, "by-hand").await;
-        assert!(message.contains("429"), "{message}");
         sim.until("the chart is pushed", |sim| succeeded(sim, "by-hand")).await;
+        assert!(!was_failed(&sim), "{}", sim.describe());
         let seen = traffic.seen();
         let pause = seen[1].at - seen[0].at;
         assert!((Duration::from_secs(90)..Duration::from_secs(92)).contains(&pause), "{pause:?}");

@@ -44,6 +44,7 @@ mod slow_start;
 mod tag_deletion;
 mod takeover;
 mod teams;
+mod throttling;
 mod triggers;
 mod unreadable;
 mod upgrade;

@@ -134,7 +134,6 @@ fn faults() -> Vec<(Fault, &'static str)> {
     vec![
         (Fault::status(401, "UNAUTHORIZED"), "check Secret fleet/push"),
         (Fault::status(403, "DENIED"), ""),
-        (Fault::Status { status: 429, code: "TOOMANYREQUESTS", retry_after: Some(1) }, "429"),
         (Fault::status(503, ""), "503"),
         (Fault::Cut, "connection"),
         (Fault::CutAfterEffect, "connection"),

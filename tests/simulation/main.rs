@@ -23,6 +23,7 @@ mod packages;
 mod pages;
 mod person;
 mod pipeline;
+mod rate_limit;
 mod registries;
 mod reports;
 mod rollouts;

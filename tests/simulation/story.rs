@@ -37,6 +37,7 @@ use crate::kill::{Kill, LATEST, Point, Remains};
 use crate::packages::{self, Packages};
 use crate::pages::Pages;
 use crate::person;
+use crate::rate_limit::RateLimit;
 use crate::registries::Registries;
 use crate::reports::Reporters;
 use crate::trace::{Keep, Summary, Trace};
@@ -912,6 +913,7 @@ fn hook_up(world: &Arc<World>, plan: Plan, seed: u64) {
         let weak = Arc::downgrade(world);
         let mut rng = fastrand::Rng::with_seed(seed ^ (0xac1 + number as u64));
         let mut pages = Pages::default();
+        let mut limit = RateLimit::new(seed ^ (0x429 + number as u64));
         store.set_faults(move |request| {
             let Some(world) = weak.upgrade() else { return OciFault::None };
             let is_read = matches!(
@@ -927,7 +929,7 @@ fn hook_up(world: &Arc<World>, plan: Plan, seed: u64) {
             if request.operation == RegistryOperation::DeleteTag {
                 invariants::may_delete(&world, &request.host, &request.repository, &request.reference);
             }
-            let fault = registry_fault(&world, plan, &mut rng, &mut pages, request);
+            let fault = registry_fault(&world, plan, &mut rng, (&mut pages, &mut limit), request);
             world.trace.line(format_args!(
                 "registry {} {} {} {} {fault:?}",
                 request.actor, request.operation, request.repository, request.reference
@@ -1007,7 +1009,7 @@ fn registry_fault(
     world: &World,
     plan: Plan,
     rng: &mut fastrand::Rng,
-    pages: &mut Pages,
+    (pages, limit): (&mut Pages, &mut RateLimit),
     request: &OciRequestInfo,
 ) -> OciFault {
     let Some(kill) = world.kill().filter(|kill| kill.actor == request.actor) else { return OciFault::None };
@@ -1017,8 +1019,8 @@ fn registry_fault(
     if !world.noisy.load(Ordering::Relaxed) || plan.spares_the_registry() {
         return OciFault::None;
     }
-    if let Some(page) = pages.next(rng) {
-        return page;
+    if let Some(fault) = limit.next(request.operation).or_else(|| pages.next(rng)) {
+        return fault;
     }
     match rng.u32(0..100) {
         0..2 => OciFault::Cut,

@@ -8,6 +8,7 @@ use super::auth::{Access, AuthorizationCache};
 use super::call::{Call, Message, SMALL_BODY};
 use super::download::{Downloads, InMemory};
 use super::error::{OciError, Operation};
+use super::pauses::Pauses;
 use super::redact::redact;
 use super::response::ErrorBody;
 use super::retry::Jitter;
@@ -39,6 +40,9 @@ pub struct RegistryClient {
     pub(super) timeouts: Timeouts,
     pub(super) authorizations: Arc<AuthorizationCache>,
     pub(super) jitter: Option<Arc<Jitter>>,
+    pub(super) pauses: Option<Arc<Pauses>>,
+    /// Whether requests wait for the end of a pause.
+    pub(super) is_patient: bool,
     pub(super) comparisons: Arc<Comparisons>,
     /// The permission that tokens for reads are requested with.
     pub(super) read_access: Access,
@@ -55,6 +59,8 @@ impl RegistryClient {
             timeouts,
             authorizations: Arc::new(AuthorizationCache::new()),
             jitter: None,
+            pauses: None,
+            is_patient: false,
             comparisons: Arc::new(Comparisons::new()),
             read_access: Access::Pull,
             list_limit: LIST_LIMIT,

@@ -243,6 +243,11 @@ impl OciError {
         self.is_unauthorized() || matches!(self.kind, OciErrorKind::Rejected { .. })
     }
 
+    /// Returns whether the registry limits the rate of requests: 429.
+    pub fn is_throttled(&self) -> bool {
+        matches!(self.kind, OciErrorKind::Throttled { .. })
+    }
+
     /// Returns whether no response came: there was no connection, it broke, or the time was up.
     pub fn is_unanswered(&self) -> bool {
         matches!(

@@ -40,16 +40,20 @@ impl RegistryClient {
     ) -> Result<File, OciError> {
         let path = url.path().trim_start_matches('/');
         let call = Call::new(Operation::GetBlob, Access::Pull, (endpoint, path), limit);
+        self.paced(&call, || self.file_now(&call, url, etag)).await
+    }
+
+    async fn file_now(&self, call: &Call<'_>, url: &Url, etag: Option<&str>) -> Result<File, OciError> {
         let mut message = Message::new(Method::GET, url.clone());
         let etag = etag.and_then(|etag| HeaderValue::from_str(etag).ok());
         message.headers.extend(etag.clone().map(|etag| (header::IF_NONE_MATCH, etag)));
-        let login = match &endpoint.credentials {
+        let login = match &call.endpoint.credentials {
             Credentials::Basic { username, password } => {
                 Some(Authorization::Basic(username.clone(), password.clone()))
             }
             _ => None,
         };
-        let sent = tokio::time::timeout(TIMEOUT, self.follow(&call, &message, login.as_ref())).await;
+        let sent = tokio::time::timeout(TIMEOUT, self.follow(call, &message, login.as_ref())).await;
         let sent = sent.unwrap_or_else(|_| Err(call.error(OciErrorKind::TimedOut { after: TIMEOUT })));
         count(call.operation, sent.as_ref().map(|it| it.response.status()));
         let response = sent?.response;

@@ -103,7 +103,7 @@ impl Downloads for HttpDownloads {
             return Ok(None);
         }
         let after = client.timeouts.read;
-        let download = async {
+        let download = || async {
             let authorization = client.authorize_early(&Call { access: client.read_access, ..*call }).await;
             let downloader = self.client(call, authorization.clone(), after)?;
             let blob = oci_client::Reference::with_digest(
@@ -118,12 +118,15 @@ impl Downloads for HttpDownloads {
                 Err(error) => Err(refusal(call, error, after)),
             }
         };
-        let opened = client.with_timeout(call, download).await;
-        count(
-            call.operation,
-            opened.as_ref().map(|it| if it.is_some() { StatusCode::OK } else { StatusCode::NOT_FOUND }),
-        );
-        let Some(stream) = opened? else { return Ok(None) };
+        let counted = || async {
+            let opened = client.with_timeout(call, download()).await;
+            count(
+                call.operation,
+                opened.as_ref().map(|it| if it.is_some() { StatusCode::OK } else { StatusCode::NOT_FOUND }),
+            );
+            opened
+        };
+        let Some(stream) = client.paced(call, counted).await? else { return Ok(None) };
         let failed = call.error(OciErrorKind::TooLarge { limit });
         if stream.content_length.is_some_and(|length| length > limit as u64) {
             return Err(failed);

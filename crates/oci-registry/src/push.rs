@@ -95,7 +95,9 @@ impl RegistryClient {
         reference: &Reference,
         digest: &Digest,
     ) -> Result<(), OciError> {
-        let found = self.head(call.endpoint, call.repository, reference).await;
+        // A pause that has begun meanwhile must not leave the result of the push open.
+        let unpaused = Self { pauses: None, ..self.clone() };
+        let found = unpaused.head(call.endpoint, call.repository, reference).await;
         let what = match found {
             Ok(Some(found)) if found == *digest => return Ok(()),
             Ok(Some(found)) => format!("the push was accepted, but the tag resolves to {found}"),

@@ -64,6 +64,10 @@ impl RegistryClient {
     }
 
     async fn exchange(&self, call: &Call<'_>, message: &Message) -> Result<Response<Bytes>, OciError> {
+        self.paced(call, || self.exchange_now(call, message)).await
+    }
+
+    async fn exchange_now(&self, call: &Call<'_>, message: &Message) -> Result<Response<Bytes>, OciError> {
         let result = self.with_timeout(call, self.send_authorized(call, message)).await;
         count(call.operation, result.as_ref().map(Response::status));
         let response = result?;

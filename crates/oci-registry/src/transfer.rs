@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use futures::{StreamExt as _, stream};
-use http::{Method, Request, Response, header};
+use http::{Method, Request, Response, StatusCode, header};
 use sha2::{Digest as _, Sha256};
 
 use super::Digest;
@@ -100,7 +100,7 @@ impl RegistryClient {
             let (open, shared) = (open.clone(), reading.clone());
             message.streamed = Some(Streamed::Request(Box::new(move || watched(open(), shared.clone()))));
 
-            let sent = self.send_while_moving(&call, &message, &reading).await;
+            let sent = self.paced(&call, || self.send_while_moving(&call, &message, &reading)).await;
             match (take(&reading.failure), sent) {
                 (Some(failure), _) => Ok(Err(failure)),
                 (None, Ok(response)) if response.status().is_success() => Ok(Ok(())),
@@ -121,6 +121,9 @@ impl RegistryClient {
         let mut sending = pin!(self.send_authorized(call, message));
         loop {
             match tokio::time::timeout(after, &mut sending).await {
+                Ok(Ok(response)) if response.status() == StatusCode::TOO_MANY_REQUESTS => {
+                    return Err(call.status_error(&response));
+                }
                 Ok(sent) => return sent,
                 Err(_) if reading.has_moved.swap(false, Ordering::Relaxed) => {}
                 Err(_) => return Err(call.error(OciErrorKind::TimedOut { after })),

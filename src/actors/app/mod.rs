@@ -51,6 +51,8 @@ pub struct App {
     pub api: Api,
     /// The OCI registries, for repositories that the controller pushes to.
     pub registry: RegistryClient,
+    /// Like `registry`, for background tasks that can wait while a host pauses after a 429.
+    pub(super) patient_registry: RegistryClient,
     /// The OCI registries, for component descriptors. It only asks for the permission to pull, and never retries.
     pub descriptors: RegistryClient,
     /// The clock.
@@ -193,13 +195,21 @@ impl App {
             max_background_tasks: options.max_background_tasks,
             passivate_after: options.passivate_after,
         };
+        let registry = ports.registry.with_pauses(|host, pause| {
+            tracing::info!(
+                host,
+                seconds = pause.as_secs(),
+                "a registry has answered 429, so its requests pause"
+            );
+        });
         Arc::new_cyclic(|app| Self {
             actors: Actors::new(app.clone(), kinds, settings, ports.spawner.clone(), arbiters),
             memory: Budget::new(options.input_memory),
             options,
             api: ports.api,
-            registry: ports.registry.for_push(),
-            descriptors: ports.registry.without_retries(),
+            registry: registry.for_push(),
+            patient_registry: registry.for_push().patient(),
+            descriptors: registry.without_retries(),
             created: ports.clock.wall(),
             clock: ports.clock,
             cpu: ports.cpu,

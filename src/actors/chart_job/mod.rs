@@ -56,6 +56,8 @@ pub struct ChartJob {
     app: Arc<App>,
     submitter: ActorKey,
     owner: ObjectName,
+    /// The host of the registry.
+    host: Box<str>,
     uid: Box<str>,
     generation: i64,
     /// Value of the task's render request annotation.
@@ -84,6 +86,7 @@ impl ChartJob {
             app,
             submitter: ActorKey::new(RENDER_TASK, task.meta.name.clone()),
             owner: task.owner.clone(),
+            host: Box::from(&*task.coordinates.base_url),
             uid: task.meta.uid.clone(),
             generation: task.meta.generation,
             render_request: task.render_request.clone(),
@@ -145,6 +148,10 @@ impl RenderJob for ChartJob {
     fn run(self: Arc<Self>, rendered: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob {
         let span = self.span.clone();
         let run = async move {
+            // The slot is of more use to the jobs for other hosts.
+            if let Some(rest) = self.app.registry.pause_of(&self.host) {
+                return (JobOutcome::PushDenied { retry_after: Some(rest) }, None);
+            }
             let ready = rendered.and_then(|rendered| rendered.downcast().ok());
             let (task, chart) = match self.prepare(ready, slot_guard).await {
                 Ok(prepared) => prepared,

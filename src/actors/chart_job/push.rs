@@ -4,8 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use oci_registry::{
-    Artifact, Digest, Endpoint, OciError, OciErrorKind, Reference, StoredSignatures, chart_layer,
-    is_placeholder_manifest,
+    Artifact, Digest, Endpoint, OciError, Reference, StoredSignatures, chart_layer, is_placeholder_manifest,
 };
 use solar_api::conditions::{render_task as reason, summary};
 use solar_api::{RenderTask, RenderTaskType};
@@ -70,7 +69,7 @@ impl Push {
         if matches!(pushed, Ok(_) | Err(JobEnd::Unauthorized(_))) {
             self.tell_registry(pushed.is_ok());
         }
-        let (digest, signatures) = pushed.map_err(|end| self.with_advice(end))?;
+        let (digest, signatures) = pushed.map_err(|end| self.with_advice(self.or_wait(end)))?;
         metrics::histogram!("solar_push_duration_seconds").record(began.elapsed());
         self.done(digest.as_str(), signatures).await?;
         Ok(self.succeeded(digest.as_str(), signed))
@@ -304,7 +303,7 @@ impl Push {
                 let now = self.job.app.clock.now();
                 self.mark(if is_answered { Written::Answered } else { Written::Unanswered(now) });
                 // A rate limit says nothing about the next push. The caller reports refused credentials.
-                if !error.is_unauthorized() && !matches!(error.kind, OciErrorKind::Throttled { .. }) {
+                if !error.is_unauthorized() && !error.is_throttled() {
                     self.tell_registry(false);
                 }
                 Err(error.into())
@@ -338,6 +337,13 @@ impl Push {
             chart_url: self.chart_url(),
             signed: signed.map(Box::new),
         }
+    }
+
+    /// Turns a 429 into a wait, unless it has lasted for minutes.
+    fn or_wait(&self, end: JobEnd) -> JobEnd {
+        let JobEnd::Throttled(error) = &end else { return end };
+        let wait = self.job.app.registry.wait_after(error);
+        wait.map_or(end, |wait| JobEnd::Outcome(JobOutcome::PushDenied { retry_after: Some(wait) }))
     }
 
     /// Adds which Secret to check, if the registry rejected the credentials.

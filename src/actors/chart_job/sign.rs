@@ -91,6 +91,9 @@ impl Push {
         self.mark(Written::Unanswered(self.job.app.clock.now()));
         let mut progress = UntagProgress::default();
         if let Err(error) = delete_signatures(registry, endpoint, repository, outdated, &mut progress).await {
+            if let Some(throttled) = error.oci_error().filter(|it| it.is_throttled()) {
+                return Err(throttled.clone().into());
+            }
             if !error.is_definite_refusal() {
                 let message = format!("the signatures of an earlier chart were not deleted: {error}");
                 return Err(JobEnd::External { message, retry_after: None });

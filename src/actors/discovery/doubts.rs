@@ -22,7 +22,7 @@ pub(super) async fn refuse_renumbered(
     to: &Destination,
     (component, tag): (&ObjectName, &str),
 ) -> Result<(), Skip> {
-    let tags = match app.registry.tags(&repository.endpoint, repository.name).await {
+    let tags = match app.patient_registry.tags(&repository.endpoint, repository.name).await {
         Ok(tags) => tags,
         Err(error) if error.is_transient() => return Err(repository.skip(&error)),
         // Some accounts may not list tags, and some registries refuse that until the first push.

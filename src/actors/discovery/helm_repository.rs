@@ -260,7 +260,7 @@ impl HelmChart<'_> {
         let target = Repository::open(app, &to.registry, &to.repository).await?;
         let record =
             package::bind(app, ("ComponentVersion", self.component, self.component), to, &tag).await?;
-        app.registry
+        app.patient_registry
             .push(&target.endpoint, target.name, &tag, artifact)
             .await
             .map_err(|error| target.skip(&error))?;

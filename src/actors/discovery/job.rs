@@ -22,6 +22,8 @@ const CONCURRENCY: usize = 4;
 const TAG_DELAY: Duration = Duration::from_millis(300);
 
 pub(super) async fn run(app: Arc<App>, scope: Scope, job: Job) -> Done {
+    // A job that waits later may hold a share of the memory budget.
+    app.registry.until_resumed(&scope.registry.hostname.host).await;
     let done = match &job {
         Job::Catalog => catalog(&app, &scope).await,
         Job::Tags { repository, named, has_deletions } => {

@@ -248,7 +248,7 @@ async fn push_within(
 
     let target = Repository::open(app, &to.registry, &to.repository).await?;
     let head = || async {
-        app.registry
+        app.patient_registry
             .head(&target.endpoint, target.name, &Reference::tag(&tag))
             .await
             .map_err(|error| target.skip(&error))
@@ -277,7 +277,7 @@ async fn push_within(
     let record = bind(app, ("Component", component, revision), to, &tag).await?;
     refuse_other(head().await?)?;
     // Even if the tag has this chart, because the registry may have lost its layer.
-    app.registry
+    app.patient_registry
         .push(&target.endpoint, target.name, &tag, &artifact)
         .await
         .map_err(|error| target.skip(&error))?;

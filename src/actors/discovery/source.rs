@@ -55,7 +55,7 @@ impl<'a> Repository<'a> {
         let endpoint = access::endpoint(app, "Registry", &own.namespace, Some(own), host, name)
             .await
             .map_err(unavailable)?;
-        let client = app.descriptors.clone().with_retries(app.seeded_rng(name));
+        let client = app.descriptors.patient().with_retries(app.seeded_rng(name));
         Ok(Self { app, client, endpoint, name, registry, reservation: None })
     }
 

@@ -131,7 +131,7 @@ async fn later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &
     let (target, own) = target::latest_bootstrap(&app.cache.read(), artifact)?;
     let repository = &artifact.coordinates.repository;
     // Some accounts may not list tags.
-    let tags = app.registry.tags(endpoint, repository).await.unwrap_or_default();
+    let tags = app.patient_registry.tags(endpoint, repository).await.unwrap_or_default();
     let highest =
         tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).max().filter(|it| *it > own)?;
     let tag = layout::bootstrap_tag(highest);
@@ -185,7 +185,7 @@ async fn see(
 ) -> Result<Option<String>, FailedCheck> {
     let endpoint = endpoint(app, kind, artifact, registry).await.map_err(|error| error.to_string())?;
     let tag = Reference::tag(artifact.coordinates.tag.to_string());
-    let found = app.registry.head(&endpoint, &artifact.coordinates.repository, &tag).await;
+    let found = app.patient_registry.head(&endpoint, &artifact.coordinates.repository, &tag).await;
     found.map(|digest| digest.map(|digest| digest.as_str().to_owned())).map_err(|error| failed_check(&error))
 }
 

@@ -175,6 +175,10 @@ pub(super) fn cleaned_up(
         let note = format!("no tag is deleted, because nothing was pushed: {failure}");
         return end(ctx, artifact, event("OCICleanupSkipped", &note));
     }
+    if let Some(wait) = failure.oci_error().and_then(|error| ctx.app.registry.wait_after(error)) {
+        let (delay, now) = (Delay { shortest: wait, ..Delay::usual(ctx.rng.f64()) }, ctx.app.now());
+        return ctx.memory().core.cleanup_failed(failure.problem(), failure.to_string(), delay, now);
+    }
     let Consequence { label, reason, event, retry } = consequence(Failed::Cleanup(&failure));
     metrics::counter!("solar_tag_deletions_total", "result" => label).increment(1);
     let jitter = ctx.rng.f64();

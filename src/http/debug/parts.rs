@@ -30,6 +30,9 @@ pub struct Parts {
     pub checks: Checks,
     /// Use of the registry hosts.
     pub hosts: BTreeMap<String, HostUse>,
+    /// The registry hosts that have answered 429, each with the seconds until it gets requests again.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub paused_hosts: BTreeMap<String, u64>,
     /// Requests to the API server in progress.
     pub api_requests: Used,
     /// Kubernetes events that are not written yet.
@@ -271,6 +274,8 @@ impl Parts {
         };
         parts.read_jobs(view);
         parts.read_checks(app, times);
+        let paused = app.registry.paused_hosts().into_iter();
+        parts.paused_hosts = paused.map(|(host, rest)| (host, rest.as_secs())).collect();
         parts
     }
 
@@ -358,6 +363,10 @@ impl Parts {
         });
         let columns = &["registry host", "jobs", "tasks", "checks", "queued checks", "oldest"];
         page.table("Registry hosts", columns, hosts);
+        let paused = self.paused_hosts.iter();
+        let paused =
+            paused.map(|(host, rest)| vec![Value::from(host.as_str()), Value::from(format!("{rest} s"))]);
+        page.table("Registry hosts that have answered 429", &["registry host", "rest of the pause"], paused);
         page.facts("Limits", self.limits());
         let watches = self.watches.iter().map(|watch| {
             let problem = watch.problem.clone().map(|problem| Value::from(problem).marked(Mark::Bad));

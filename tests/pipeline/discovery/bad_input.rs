@@ -89,11 +89,14 @@ fn a_rate_limit_pauses_the_scan_and_a_lasting_outage_ends_it_until_the_retry() {
         let asked =
             || traffic.seen().iter().filter(|it| it.info.operation == RegistryOperation::GetManifest).count();
         assert!(asked() <= 4, "{}", asked());
+        pass(Duration::from_secs(270)).await;
+        assert_ne!(reason(&sim, "Registry", "charts", "Discovered"), "ScanFailed");
+        assert!(asked() <= 12, "{}", asked());
         sim.until("the scan has stopped", |sim| {
             reason(sim, "Registry", "charts", "Discovered") == "ScanFailed"
         })
         .await;
-        assert!(asked() <= 12, "{}", asked());
+        assert!(asked() <= 24, "{}", asked());
         sim.store.clear_faults();
         sim.until("all are found", |sim| result(sim)["versions"] == 100).await;
     });

@@ -6,6 +6,7 @@ mod faults;
 mod image_layout;
 mod like_helm_and_oras;
 mod new_repository;
+mod pauses;
 mod port;
 mod same_registry;
 mod support;

@@ -230,7 +230,8 @@ fn waiting(
     let refused = memory.refused_until.filter(|until| now < *until);
     let announced =
         task.status.get().conditions.iter().any(|condition| condition.type_ == reason::JOB_SCHEDULED);
-    if announced || !memory.is_submitted() && refused.is_none() {
+    let is_throttled = memory.is_throttled && refused.is_some();
+    if announced && !is_throttled || !memory.is_submitted() && refused.is_none() {
         return TaskStep::Wait(refused);
     }
     let deadline = since + if view.is_busy { SCHEDULED_AFTER_IF_BUSY } else { SCHEDULED_AFTER };
@@ -239,10 +240,13 @@ fn waiting(
     }
     let mut status = task.status.get();
     let message = match refused {
-        Some(_) => "waits to be rendered and pushed",
-        None => "is being rendered and pushed, or waits for a chart of the same content",
+        Some(_) if is_throttled => {
+            format!("waits for {}, which has asked for a pause (429)", task.coordinates.base_url)
+        }
+        Some(_) => "waits to be rendered and pushed".to_owned(),
+        None => "is being rendered and pushed, or waits for a chart of the same content".to_owned(),
     };
-    set(&mut status, task, reason::JOB_SCHEDULED, true, reason::JOB_SCHEDULED, message, wall);
+    set(&mut status, task, reason::JOB_SCHEDULED, true, reason::JOB_SCHEDULED, &message, wall);
     write(task, status, None, wall).unwrap_or(TaskStep::Wait(refused))
 }
 

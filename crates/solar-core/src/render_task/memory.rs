@@ -43,6 +43,8 @@ pub struct TaskMemory {
     pub(super) submitted_with: Option<(String, String)>,
     /// No submission before this, because the pool or the artifact was busy.
     pub(super) refused_until: Option<Moment>,
+    /// Whether the last job ended because the registry's host pauses.
+    pub(super) is_throttled: bool,
     /// Since when the task has been waiting for a slot.
     pub(super) waiting_since: Option<Moment>,
     /// The result of the last job, until the status shows it.
@@ -99,6 +101,7 @@ impl TaskMemory {
     pub fn job_ended(&mut self, view: &TaskView<'_>, outcome: JobOutcome, now: Moment, jitter: f64) {
         self.answered();
         self.waiting_since = None;
+        self.is_throttled = false;
         // Changes since the submission may not have reached the job, so the older state counts. One attempt too many
         // does no harm.
         let (fingerprint, mark) =
@@ -129,6 +132,11 @@ impl TaskMemory {
                 self.result = Some(outcome);
             }
         }
+    }
+
+    /// Notes that the job that has just ended was put off because the registry's host pauses.
+    pub fn throttled(&mut self) {
+        self.is_throttled = true;
     }
 
     /// Returns whether the pool has a submission of this task.
