@@ -1,0 +1,52 @@
+# Google Artifact Registry, with a token that External Secrets renews. Replace the project, the cluster and the account.
+# This recipe was not tried in a cloud. See docs/operate/registries.md.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: charts-push
+  namespace: platform
+  annotations:
+    # This ServiceAccount must be a workload identity user of the Google account, which may pull, push, list and delete.
+    iam.gke.io/gcp-service-account: charts-push@example-project.iam.gserviceaccount.com
+---
+apiVersion: generators.external-secrets.io/v1alpha1
+kind: GCRAccessToken
+metadata: {name: charts-push, namespace: platform}
+spec:
+  projectID: example-project
+  auth:
+    workloadIdentity:
+      # The management cluster.
+      clusterLocation: europe-west1
+      clusterName: management
+      serviceAccountRef: {name: charts-push}
+---
+apiVersion: external-secrets.io/v1
+kind: ExternalSecret
+metadata: {name: charts-push, namespace: platform}
+spec:
+  # A token lasts 1 h, so one failed renewal does no harm.
+  refreshInterval: 20m
+  target: {name: charts-push}
+  dataFrom:
+    - sourceRef:
+        generatorRef:
+          apiVersion: generators.external-secrets.io/v1alpha1
+          kind: GCRAccessToken
+          name: charts-push
+---
+apiVersion: solar.opendefense.cloud/v1alpha1
+kind: Registry
+metadata: {name: charts, namespace: platform}
+spec:
+  hostname: europe-docker.pkg.dev/example-project/charts
+  solarSecretRef: {name: charts-push}
+  # Flux pulls with its own cloud identity. It would ignore that beside a targetPullSecretName.
+  targetProvider: gcp
+---
+apiVersion: solar.opendefense.cloud/v1alpha1
+kind: RegistryBinding
+metadata: {name: charts, namespace: platform}
+spec:
+  registryRef: {name: charts}
+  targetSelector: {}
