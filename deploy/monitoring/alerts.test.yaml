@@ -687,3 +687,106 @@ tests:
               description: 2 Releases cannot bring their last change to further Targets.
               runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
+
+  - name: a stable revision is one alert for ten minutes, also with two processes that are replaced
+    interval: 1m
+    input_series:
+      - series: solar_release_milestone_timestamp_seconds{pod="a", release_namespace="bakery", release="web", revision="r2", version="1.2.0", commit="4f2a9c1", outcome="Stable", stage=""}
+        values: _x20 1200x1 stale
+      - series: solar_release_milestone_timestamp_seconds{pod="b", release_namespace="bakery", release="web", revision="r2", version="1.2.0", commit="4f2a9c1", outcome="Stable", stage=""}
+        values: _x20 1200x1 stale
+      - series: solar_release_milestone_timestamp_seconds{pod="c", release_namespace="bakery", release="web", revision="r2", version="1.2.0", commit="4f2a9c1", outcome="Stable", stage=""}
+        values: _x26 1200x8 stale
+    alert_rule_test:
+      - alertname: SolarRevisionStable
+        eval_time: 19m
+      - alertname: SolarRevisionStable
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: { severity: info, release_namespace: bakery, release: web, revision: r2, version: 1.2.0, commit: 4f2a9c1, at: "1200" }
+            exp_annotations:
+              summary: Release bakery/web has a new stable revision.
+              description: Revision r2, version 1.2.0, commit 4f2a9c1
+              page_url: http://127.0.0.1:8084/releases/bakery/web
+              runbook: solar-controller docs troubleshoot#a-revision-was-announced
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+      - alertname: SolarRevisionStable
+        eval_time: 24m
+        exp_alerts:
+          - exp_labels: { severity: info, release_namespace: bakery, release: web, revision: r2, version: 1.2.0, commit: 4f2a9c1, at: "1200" }
+            exp_annotations:
+              summary: Release bakery/web has a new stable revision.
+              description: Revision r2, version 1.2.0, commit 4f2a9c1
+              page_url: http://127.0.0.1:8084/releases/bakery/web
+              runbook: solar-controller docs troubleshoot#a-revision-was-announced
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+      - alertname: SolarRevisionStable
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: { severity: info, release_namespace: bakery, release: web, revision: r2, version: 1.2.0, commit: 4f2a9c1, at: "1200" }
+            exp_annotations:
+              summary: Release bakery/web has a new stable revision.
+              description: Revision r2, version 1.2.0, commit 4f2a9c1
+              page_url: http://127.0.0.1:8084/releases/bakery/web
+              runbook: solar-controller docs troubleshoot#a-revision-was-announced
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+      - alertname: SolarRevisionStable
+        eval_time: 30m
+      - alertname: SolarRevisionFailed
+        eval_time: 20m
+      - alertname: SolarRevisionAwaitsApproval
+        eval_time: 20m
+
+  - name: a revision that was stable before Prometheus saw it is no alert, but a return to it is
+    interval: 1m
+    input_series:
+      - series: solar_release_milestone_timestamp_seconds{pod="a", release_namespace="bakery", release="web", revision="r2", version="1.2.0", commit="4f2a9c1", outcome="Stable", stage=""}
+        values: _x12 60x2 900x5
+    alert_rule_test:
+      - alertname: SolarRevisionStable
+        eval_time: 13m
+      - alertname: SolarRevisionStable
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: info, release_namespace: bakery, release: web, revision: r2, version: 1.2.0, commit: 4f2a9c1, at: "900" }
+            exp_annotations:
+              summary: Release bakery/web has a new stable revision.
+              description: Revision r2, version 1.2.0, commit 4f2a9c1
+              page_url: http://127.0.0.1:8084/releases/bakery/web
+              runbook: solar-controller docs troubleshoot#a-revision-was-announced
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+
+  - name: a revision without a commit waits for an approval, and fails
+    interval: 1m
+    input_series:
+      - series: solar_release_milestone_timestamp_seconds{pod="a", release_namespace="bakery", release="web", revision="r2", version="1.2.0", commit="", outcome="AwaitsApproval", stage="prod"}
+        values: _x5 300x14
+      - series: solar_release_milestone_timestamp_seconds{pod="a", release_namespace="bakery", release="web", revision="r2", version="1.2.0", commit="", outcome="Failed", stage=""}
+        values: _x18 1080x14
+    alert_rule_test:
+      - alertname: SolarRevisionAwaitsApproval
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: { severity: info, release_namespace: bakery, release: web, revision: r2, version: 1.2.0, stage: prod, at: "300" }
+            exp_annotations:
+              summary: Release bakery/web waits for the approval of stage prod.
+              description: Revision r2, version 1.2.0
+              page_url: http://127.0.0.1:8084/releases/bakery/web
+              runbook: solar-controller docs troubleshoot#a-revision-was-announced
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+      - alertname: SolarRevisionAwaitsApproval
+        eval_time: 15m
+      - alertname: SolarRevisionFailed
+        eval_time: 17m
+      - alertname: SolarRevisionFailed
+        eval_time: 18m
+        exp_alerts:
+          - exp_labels: { severity: info, release_namespace: bakery, release: web, revision: r2, version: 1.2.0, at: "1080" }
+            exp_annotations:
+              summary: Release bakery/web has a revision that has failed or was withdrawn.
+              description: Revision r2, version 1.2.0
+              page_url: http://127.0.0.1:8084/releases/bakery/web
+              runbook: solar-controller docs troubleshoot#a-revision-was-announced
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+      - alertname: SolarRevisionStable
+        eval_time: 18m

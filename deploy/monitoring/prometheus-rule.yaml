@@ -278,6 +278,62 @@ spec:
             runbook: solar-controller docs troubleshoot#a-selector-misses-its-targets
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-selector-misses-its-targets
 
+        # The next three alerts are messages for a chat, and need --metrics-announcements. Each fires once, for ten minutes, also while
+        # the controller restarts. The label `at` is the time, so that a return to a revision is another alert.
+        - alert: SolarRevisionStable
+          expr: |
+            count_values by (release_namespace, release, revision, version, commit, stage) (
+              "at",
+              max by (release_namespace, release, revision, version, commit, stage) (
+                max_over_time(solar_release_milestone_timestamp_seconds{outcome="Stable"}[10m])
+              ) > time() - 600
+            )
+          for: 0m
+          labels:
+            severity: info
+          annotations:
+            summary: Release {{ $labels.release_namespace }}/{{ $labels.release }} has a new stable revision.
+            description: 'Revision {{ $labels.revision }}, version {{ $labels.version }}{{ with $labels.commit }}, commit {{ . }}{{ end }}'
+            page_url: http://127.0.0.1:8084/releases/{{$labels.release_namespace}}/{{$labels.release}}
+            runbook: solar-controller docs troubleshoot#a-revision-was-announced
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+
+        - alert: SolarRevisionFailed
+          expr: |
+            count_values by (release_namespace, release, revision, version, commit, stage) (
+              "at",
+              max by (release_namespace, release, revision, version, commit, stage) (
+                max_over_time(solar_release_milestone_timestamp_seconds{outcome="Failed"}[10m])
+              ) > time() - 600
+            )
+          for: 0m
+          labels:
+            severity: info
+          annotations:
+            summary: Release {{ $labels.release_namespace }}/{{ $labels.release }} has a revision that has failed or was withdrawn.
+            description: 'Revision {{ $labels.revision }}, version {{ $labels.version }}{{ with $labels.commit }}, commit {{ . }}{{ end }}'
+            page_url: http://127.0.0.1:8084/releases/{{$labels.release_namespace}}/{{$labels.release}}
+            runbook: solar-controller docs troubleshoot#a-revision-was-announced
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+
+        - alert: SolarRevisionAwaitsApproval
+          expr: |
+            count_values by (release_namespace, release, revision, version, commit, stage) (
+              "at",
+              max by (release_namespace, release, revision, version, commit, stage) (
+                max_over_time(solar_release_milestone_timestamp_seconds{outcome="AwaitsApproval"}[10m])
+              ) > time() - 600
+            )
+          for: 0m
+          labels:
+            severity: info
+          annotations:
+            summary: Release {{ $labels.release_namespace }}/{{ $labels.release }} waits for the approval of stage {{ $labels.stage }}.
+            description: 'Revision {{ $labels.revision }}, version {{ $labels.version }}{{ with $labels.commit }}, commit {{ . }}{{ end }}'
+            page_url: http://127.0.0.1:8084/releases/{{$labels.release_namespace}}/{{$labels.release}}
+            runbook: solar-controller docs troubleshoot#a-revision-was-announced
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-revision-was-announced
+
         # A registry may be down for a while, and a new Component may wait for its first version.
         - alert: SolarDiscoveryFails
           expr: max by (namespace, job, kind) (solar_discovery_failures) > 0

@@ -138,6 +138,9 @@ pub struct ControllerArgs {
     /// Add the namespace, name and state of each Release to the metrics, for alerts that reach its team
     #[arg(long)]
     pub metrics_per_release: bool,
+    /// Add the revisions that have just become stable, failed or begun to wait for an approval to the metrics, for messages in a chat
+    #[arg(long)]
+    pub metrics_announcements: bool,
     /// Serve /metrics over TLS, and only to clients with a token whose user has the permission to get the URL /metrics.
     /// Needs --metrics-cert-file and --metrics-key-file
     #[arg(long)]
@@ -308,6 +311,7 @@ impl ControllerArgs {
             discovery: self.discovery,
             inherit_labels: self.inherit_labels.clone(),
             metrics_per_release: self.metrics_per_release,
+            metrics_announcements: self.metrics_announcements,
             ..Options::default()
         };
         if !self.controllers.is_empty() {

@@ -66,7 +66,7 @@ pub async fn serve_metrics(
             Some(Page {
                 status: StatusCode::OK,
                 content_type,
-                text: told.0.render() + &per_release(&told.1.app),
+                text: told.0.render() + &per_release(&told.1.app) + &announcements(&told.1.app),
             })
         }
     };
@@ -80,6 +80,15 @@ fn per_release(app: &App) -> String {
     }
     let releases = Severity::of_releases(&app.cache.read(), app.clock.wall());
     crate::telemetry::metrics::of_releases(releases)
+}
+
+/// Returns the metrics for messages about revisions, if they are wanted.
+fn announcements(app: &App) -> String {
+    if !app.options.metrics_announcements {
+        return String::new();
+    }
+    let releases: Vec<_> = app.cache.read().releases.iter().cloned().collect();
+    crate::telemetry::metrics::of_milestones(&releases, app.clock.wall())
 }
 
 /// Updates the gauges that are computed only when the metrics are read.

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use metrics::{Label, Unit, describe_counter, describe_gauge, describe_histogram};
 use metrics_exporter_prometheus::{
     BuildError, Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder,
 };
-use solar_core::release::{CachedRelease, ReleaseState};
+use solar_core::release::{CachedRelease, Milestone, ReleaseState};
 use solar_explain::triage::Severity;
 
 use crate::actors::kinds::{all_actors, kinds};
@@ -95,6 +96,12 @@ const RELEASE_SUSPENDED: Family = gauge(
     "Only with --metrics-per-release. 1 for each suspended Target that lacks a change of the Release, at most 20. Processes on standby report it, too.",
 );
 
+const RELEASE_MILESTONE: Family = gauge(
+    "solar_release_milestone_timestamp_seconds",
+    &["release_namespace", "release", "revision", "version", "commit", "outcome", "stage"],
+    "Only with --metrics-announcements. When a revision has reached the outcome Stable, Failed or AwaitsApproval. Each series ends after 15 minutes. Processes on standby report it, too.",
+);
+
 /// The table, sorted by name.
 pub const FAMILIES: &[Family] = &[
     counter("solar_actor_restarts_total", &["kind"], "Restarts of object actors after a panic."),
@@ -142,6 +149,7 @@ pub const FAMILIES: &[Family] = &[
         "Registries and Components whose Discovered condition is False. Processes with --discovery report it, also on standby.",
     ),
     RELEASE_FINDINGS,
+    RELEASE_MILESTONE,
     RELEASE_STATE,
     RELEASE_SUSPENDED,
     gauge("solar_releases_not_following", &["reason"], "Releases whose Following condition is False."),
@@ -356,6 +364,33 @@ pub fn of_releases(releases: Vec<(Arc<CachedRelease>, BTreeSet<Severity>)>) -> S
                 let values = [&*name.namespace, &*name.name, word].map(str::to_owned);
                 let labels = family.labels.iter().zip(values).map(|(key, value)| Label::new(*key, value));
                 metrics::gauge!(family.name, labels.collect::<Vec<_>>()).set(1.0);
+            }
+        }
+    });
+    recorder.handle().render()
+}
+
+/// Returns the text for the milestones of `releases` that are news at the time `now`.
+pub fn of_milestones(releases: &[Arc<CachedRelease>], now: Timestamp) -> String {
+    let (recorder, family) = (PrometheusBuilder::new().build_recorder(), &RELEASE_MILESTONE);
+    metrics::with_local_recorder(&recorder, || {
+        describe_gauge!(family.name, Unit::Count, family.help);
+        for release in releases {
+            let name = &release.meta.name;
+            for it in Milestone::all(&release.status.get()).into_iter().filter(|it| it.is_news(now)) {
+                let values: [&str; 7] = [
+                    &name.namespace,
+                    &name.name,
+                    &it.revision,
+                    &it.version,
+                    &it.commit,
+                    it.outcome.as_str(),
+                    &it.stage,
+                ];
+                let labels =
+                    family.labels.iter().zip(values).map(|(key, value)| Label::new(*key, value.to_owned()));
+                let time = it.time.and_then(|time| u32::try_from(time).ok()).unwrap_or_default();
+                metrics::gauge!(family.name, labels.collect::<Vec<_>>()).set(f64::from(time));
             }
         }
     });

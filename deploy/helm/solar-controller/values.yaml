@@ -126,6 +126,8 @@ metrics:
   runbookBaseURL: http://127.0.0.1:8082/debug/docs
   # Name each Release in the metrics, for alerts that reach its team
   perRelease: false
+  # Raise an alert for a chat when a revision becomes stable, fails or waits for an approval. Add its route to Alertmanager first
+  announcements: false
   # Address of the page, for the links in the alerts that name a Release
   pageURL: http://127.0.0.1:8084
   secure:

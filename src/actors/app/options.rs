@@ -13,6 +13,7 @@ use solar_core::target::TargetOptions;
 
 /// The options of the controller, set once at startup.
 #[derive(Clone, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a flag")]
 pub struct Options {
     /// The kinds of actors that run; `None` means all except those for packages, whose CRDs are optional.
     pub controllers: Option<BTreeSet<ActorKind>>,
@@ -40,6 +41,8 @@ pub struct Options {
     pub inherit_labels: Vec<String>,
     /// Whether the metrics name each Release.
     pub metrics_per_release: bool,
+    /// Whether the metrics have the recent milestones of revisions.
+    pub metrics_announcements: bool,
     /// Options for Targets.
     pub target: TargetOptions,
     /// Options for RenderArtifacts.
@@ -89,6 +92,7 @@ impl Default for Options {
             max_background_tasks: 20,
             inherit_labels: Vec::new(),
             metrics_per_release: false,
+            metrics_announcements: false,
             target: TargetOptions::standard(),
             artifact: ArtifactOptions {
                 unbound_grace: Duration::from_secs(300),

@@ -8,7 +8,7 @@
 //! | `resolve` | whether the ComponentVersion can be used |
 //! | `shorthand`, `steps` | the objects that the Release owns: which to create, correct and delete |
 //! | `progress` | which revision to store, and how the rollout goes on |
-//! | `status`, `following`, `held`, `counts`, `changes` | the status |
+//! | `status`, `following`, `held`, `counts`, `changes`, `milestones` | the status |
 
 mod cached;
 pub(crate) mod changes;
@@ -18,6 +18,7 @@ mod events;
 mod following;
 pub(crate) mod held;
 mod lookup;
+mod milestones;
 mod plan;
 mod progress;
 mod requested;
@@ -32,6 +33,7 @@ pub mod versions;
 pub use cached::{CachedRelease, RELEASE};
 pub use counts::{QUOTES_FAILURE, WARM_UP, debounce};
 pub use lookup::Lookup;
+pub use milestones::{Milestone, Outcome};
 pub use plan::{Memory, Next, Plan, Situation, TargetActors, leftovers, plan};
 pub use progress::{Answers, Halt, Question};
 pub use requested::as_requested;

@@ -7,7 +7,7 @@ use solar_api::conditions::{
 use solar_api::{ChartStatus, ReleaseStatus};
 
 use super::resolve::{self, Resolved};
-use super::{changes, counts, following, held, lookup, shorthand};
+use super::{Milestone, changes, counts, following, held, lookup, milestones, shorthand};
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
 use crate::release::CachedRelease;
@@ -100,11 +100,22 @@ pub fn status(
     status.effective_unique_name =
         effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
     status.changes = Some(changes::of(cache, release, now));
+    let milestones = milestones::of(cache, release, resolved, [&stored, &status], roster.is_some(), now);
+    status.announced.extend(milestones.iter().map(Milestone::entry));
+    (!is_same(stored, &status)).then_some(ReleaseStatus { observed_generation: Some(generation), ..status })
+}
+
+/// Returns whether `status` is not worth a write.
+fn is_same(mut stored: ReleaseStatus, status: &ReleaseStatus) -> bool {
     // An outdated CRD drops the changes, so their absence is no difference.
     let changes = stored.changes.clone().or_else(|| status.changes.clone());
-    let is_same = condition::same(&stored.conditions, &status.conditions)
-        && ReleaseStatus { conditions: status.conditions.clone(), changes, ..stored } == status;
-    (!is_same).then_some(ReleaseStatus { observed_generation: Some(generation), ..status })
+    // Milestones from before an upgrade follow from the stored status, so they can wait for the next write.
+    if Milestone::all(&stored).is_empty() {
+        let inherited = Milestone::all(status).into_iter().filter(|it| it.time.is_none());
+        stored.announced.extend(inherited.map(|it| it.entry()));
+    }
+    condition::same(&stored.conditions, &status.conditions)
+        && ReleaseStatus { conditions: status.conditions.clone(), changes, ..stored } == *status
 }
 
 /// Keeps `Ready` from saying that nothing is left to do while the Release fails. `Ready` itself does not depend on clusters.

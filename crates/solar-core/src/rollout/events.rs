@@ -10,6 +10,7 @@ use super::{Action, CachedRollout, was_stable};
 use crate::condition;
 use crate::event::NewEvent;
 use crate::hash::hash8;
+use crate::release::Milestone;
 
 const STARTED_EVENT: &str = "RolloutStarted";
 const STAGE_EVENT: &str = "StageStarted";
@@ -59,7 +60,7 @@ fn orders(rollout: Option<&CachedRollout>, status: &ReleaseStatus) -> Vec<NewEve
     approvals.chain(skips).take(MAX_ANNOUNCED).collect()
 }
 
-/// Returns `status.announced`. With it, each approval and skip has one event, even if the controller restarts.
+/// Returns the hashes for `status.announced`. With them, each approval and skip has one event, even if the controller restarts.
 pub fn announced(rollout: Option<&CachedRollout>, status: &ReleaseStatus) -> Vec<String> {
     orders(rollout, status).iter().map(|it| hash8(&it.note)).collect()
 }
@@ -112,10 +113,26 @@ pub fn events(
     orders.chain(checks).chain(steered).chain(progress(old, new, empty_stages)).collect()
 }
 
+/// Returns the end of a note that names the version and the commit of the revision in `status`.
+fn origin(status: &ReleaseStatus) -> String {
+    let is_current =
+        |it: &Milestone| status.rollout.as_ref().is_some_and(|state| state.revision == it.revision);
+    match Milestone::all(status).pop().filter(is_current) {
+        None => String::new(),
+        Some(Milestone { version, commit, .. }) if commit.is_empty() => format!(" (version {version})"),
+        Some(Milestone { version, commit, .. }) => format!(" (version {version}, commit {commit})"),
+    }
+}
+
 fn progress(old: &ReleaseStatus, new: &ReleaseStatus, empty_stages: &[String]) -> Vec<NewEvent> {
     let Some(condition) = condition::find(&new.conditions, TYPE) else { return Vec::new() };
     let mut events = Vec::new();
-    let mut add = |warning, reason, note: &str| events.push(event(warning, reason, note));
+    // An invalid spec has no revision, and the one in the status is not its cause.
+    let origin = if condition.reason == INVALID { String::new() } else { origin(new) };
+    let mut add = |warning, reason, note: &str| {
+        let note = condition::fit_text(note, condition::MAX_NOTE.saturating_sub(origin.len()));
+        events.push(event(warning, reason, &format!("{note}{origin}")));
+    };
     let mut is_new = false;
     if let Some(state) = &new.rollout {
         let (revision, before) =

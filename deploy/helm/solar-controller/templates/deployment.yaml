@@ -75,6 +75,9 @@ spec:
             {{- if .Values.metrics.perRelease }}
             - --metrics-per-release
             {{- end }}
+            {{- if .Values.metrics.announcements }}
+            - --metrics-announcements
+            {{- end }}
             {{- if .Values.metrics.secure.enabled }}
             - --metrics-secure
             - --metrics-cert-file=/etc/solar-controller/metrics-tls/tls.crt
