@@ -7,6 +7,7 @@ mod cleanup;
 mod credentials;
 mod discovery;
 mod election;
+mod enrolment;
 mod gate;
 mod idle;
 mod lifecycle;
