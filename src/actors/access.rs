@@ -8,7 +8,7 @@
 use std::sync::{Arc, PoisonError};
 
 use k8s_openapi::api::core::v1::Secret;
-use oci_registry::{Credentials, Endpoint, OciError};
+use oci_registry::{Credentials, Endpoint, OciError, OciErrorKind, Operation};
 use solar_core::cache::Cache;
 use solar_core::coordinates::Coordinates;
 use solar_core::credential::{self, CredentialError};
@@ -140,9 +140,15 @@ impl AccessError {
     }
 }
 
-/// Returns the cause that blames the host of `error`.
+/// Returns the cause that blames the host of `error`, or the repository that a push has not found there.
 pub fn failing_host(error: &OciError) -> Cause {
-    Cause::Host { host: (*error.host).into(), is_plain: false }
+    let is_push = matches!(error.operation, Operation::PushBlob | Operation::PushManifest);
+    match &error.kind {
+        OciErrorKind::Rejected { code: Some(code), .. } if is_push && code == "NAME_UNKNOWN" => {
+            Cause::NoRepository(format!("{}/{}", error.host, error.repository).into())
+        }
+        _ => Cause::Host { host: (*error.host).into(), is_plain: false },
+    }
 }
 
 /// Returns the cause that blames the Secret of `registry`, if it names one.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Parser as _;
 use http::HeaderMap;
 use kube_embedded::{Fault as ApiFault, FaultRule, Verb};
-use oci_embedded::{Access, Behaviour, Fault};
+use oci_embedded::{Access, Behaviour, Fault, RegistryOperation};
 use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::actors::app::Options;
@@ -272,6 +272,56 @@ fn a_registry_is_unavailable() {
         sim.store.set_faults(|_| Fault::status(502, "UNAVAILABLE"));
         new_values(sim).await;
     });
+}
+
+#[test]
+fn a_registry_creates_no_repository_on_a_push() {
+    all_name("repository HOST/fleet/bootstrap-lab", "target/fleet/lab", async |sim| {
+        sim.store.set_faults(|info| match info.operation {
+            RegistryOperation::StartUpload | RegistryOperation::PutManifest
+                if info.repository == "fleet/bootstrap-lab" =>
+            {
+                Fault::status(404, "NAME_UNKNOWN")
+            }
+            _ => Fault::None,
+        });
+        new_values(sim).await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        let tree = run(sim, &["trace", "target/fleet/lab"]).await;
+        assert!(tree["cause"]["help"]["purpose"].to_string().contains("Create the repository"), "{tree:#}");
+    });
+}
+
+#[test]
+fn a_refused_pull_password_stays_an_outage_after_the_next_change() {
+    for chart in ["/spec/bootstrap", "/spec/releases/0"] {
+        all_name("TargetReport fleet/lab", "target/fleet/lab", async move |sim| {
+            let secret = json!({ "spec": { "targetPullSecretName": "charts-pull" } });
+            sim.patch("registries", "platform", "charts", secret).await;
+            let clusters = simulate(sim).await;
+            tokio::time::sleep(Duration::from_secs(10)).await;
+            drop(clusters);
+            let mut report = sim.server.get_object("TargetReport", "fleet", "lab").unwrap();
+            let entry = report.pointer_mut(chart).unwrap();
+            entry["state"] = "FetchFailed".into();
+            entry["message"] = format!("GET https://{REGISTRY}/v2/: UNAUTHORIZED: wrong password").into();
+            sim.patch("targetreports", "fleet", "lab", json!({ "spec": report["spec"] })).await;
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            new_values(sim).await;
+            tokio::time::sleep(Duration::from_secs(10)).await;
+            let status = run(sim, &["status"]).await;
+            let (finding, tree) = (&status["findings"][0], run(sim, &["trace", "target/fleet/lab"]).await);
+            assert_eq!(
+                (&status["failed"], &finding["severity"]),
+                (&json!(1), &json!("outage")),
+                "{status:#}"
+            );
+            for command in [&finding["advice"]["command"], &tree["cause"]["help"]["command"]] {
+                let expected = "connect fleet/lab --cluster-context lab --pull-secret charts-pull ";
+                assert!(command.to_string().contains(expected), "{chart}: {command}");
+            }
+        });
+    }
 }
 
 #[test]

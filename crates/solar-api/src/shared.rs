@@ -49,7 +49,7 @@ pub struct LocalReference {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]
 pub struct StatusCause {
-    /// `Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types.
+    /// `Object`, `Secret`, `Host`, `Quota`, `NoRegistryBinding` or `NoRepository`. Later versions may add types.
     #[serde(rename = "type")]
     pub type_: String,
     /// Kind of the object that the cause is about.
@@ -61,7 +61,7 @@ pub struct StatusCause {
     /// Name of that object.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The registry host that the cause is about.
+    /// The registry host that the cause is about, or the address of a repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
 }

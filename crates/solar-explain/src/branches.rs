@@ -3,6 +3,7 @@
 use solar_api::conditions::installed;
 use solar_api::{ChartState, RenderTaskType};
 use solar_core::object::ObjectName;
+use solar_core::reference_grant::effect;
 use solar_core::render_task::{self, CachedRenderTask};
 use solar_core::table::IndexKey;
 use solar_core::target_report::{Chart, Health, Trouble};
@@ -73,9 +74,9 @@ impl Branches<'_> {
                 let bindings: Vec<_> =
                     self.bindings(name, &IndexKey::Release(name.clone())).into_iter().collect();
                 // Bindings that cannot be read have a line, too.
-                if bindings.is_empty() && cache.releases.get(name).is_some() {
-                    release
-                        .edit(|it| it.push(Finding::new(Phase::Ready, "NotBound", crate::triage::UNBOUND)));
+                if let Some(cached) = cache.releases.get(name).filter(|_| bindings.is_empty()) {
+                    let why = cached.selector.as_ref().and_then(|_| self.closed_targets(name));
+                    release.edit(|it| it.push(not_bound(why.as_deref().unwrap_or(crate::triage::UNBOUND))));
                 }
                 release.with(bindings)
             }
@@ -84,7 +85,11 @@ impl Branches<'_> {
                     .profiles
                     .get(name)
                     .map(|it| self.bindings(&it.release, &IndexKey::Profile(name.clone())));
-                root.with(needed).with(bindings.into_iter().flatten())
+                let why =
+                    bindings.as_ref().filter(|it| it.is_empty()).and_then(|_| self.closed_targets(name));
+                let mut profile = root.with(needed).with(bindings.into_iter().flatten());
+                profile.edit(|it| it.extend(why.as_deref().map(not_bound)));
+                profile
             }
             "Registry" => {
                 let key = IndexKey::Registry(name.clone());
@@ -134,6 +139,12 @@ impl Branches<'_> {
             needs(cache, &object).into_iter().chain([object.clone()]).find(|it| it.kind == "Release");
         self.add_charts(&mut root, release.as_ref().map(|release| &release.name));
         root
+    }
+
+    /// Returns which grant keeps the selector of `owner` from Targets, if the reader may list the grants.
+    fn closed_targets(&self, owner: &ObjectName) -> Option<String> {
+        self.snapshot.ask(Query::all("ReferenceGrant", None));
+        effect::for_selectors(&self.snapshot.cache, &owner.namespace)
     }
 
     /// Returns the node of an object that is not the subject. Of a Target, only the first finding matters.
@@ -336,6 +347,10 @@ impl Branches<'_> {
 /// Returns the worst phase of an object and everything below it.
 fn overall(node: &Node) -> Phase {
     node.children.iter().map(overall).fold(node.phase(), Phase::min)
+}
+
+fn not_bound(why: &str) -> Finding {
+    Finding::new(Phase::Ready, "NotBound", why)
 }
 
 fn line(state: &'static str, detail: String) -> Node {

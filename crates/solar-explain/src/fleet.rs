@@ -303,7 +303,7 @@ pub struct Summary {
     /// The selectors and stages that match no Target, one sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unmatched: Vec<String>,
-    /// The weaknesses in the limits of ReferenceGrants, one sentence each.
+    /// The entries of ReferenceGrants that have no effect, and the weaknesses in their limits, one sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub grants: Vec<String>,
     /// Which clusters do not verify signatures as they should, one sentence for each cause.

@@ -8,6 +8,7 @@ use solar_api::conditions::profile_ready;
 use solar_api::{RolloutPhase, Stall};
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
+use solar_core::reference_grant::effect;
 use solar_core::release::{CachedRelease, ReleaseState};
 use solar_core::table::IndexKey;
 use solar_core::target::HoldReason;
@@ -156,13 +157,13 @@ pub(crate) fn misses(cache: &Cache) -> impl Iterator<Item = Miss<'_>> {
         } else {
             format!("Profile {}", profile.meta.name)
         };
-        let sentence = format!(
-            "spec.targetSelector of {owner} matches no Target: correct it, or the labels of the Targets"
-        );
-        (is_bound && status.matched_targets == 0).then_some(Miss {
-            release: &profile.release,
-            has_stalled: false,
-            sentence,
+        (is_bound && status.matched_targets == 0).then(|| {
+            let remedy = effect::for_selectors(cache, &profile.meta.name.namespace).map_or_else(
+                || ": correct it, or the labels of the Targets".to_owned(),
+                |why| format!(". {why}"),
+            );
+            let sentence = format!("spec.targetSelector of {owner} matches no Target{remedy}");
+            Miss { release: &profile.release, has_stalled: false, sentence }
         })
     });
     let staged =

@@ -207,6 +207,10 @@ impl Snapshot {
             None => below().or_else(|| root.explanation()),
         };
         if let Some(explanation) = &explanation {
+            // The advice names a grant there that has a mistake.
+            if let Cause::NotGranted { to, .. } = &explanation.cause {
+                self.ask(Query::all("ReferenceGrant", Some(to.clone())));
+            }
             let way = self.way(explanation);
             for pair in way.windows(2) {
                 if root.find(&pair[1]).is_none()

@@ -16,7 +16,7 @@ use serde::Serialize;
 use solar_command::cluster::{Connection, unreachable};
 use solar_command::terminal::{Output, Terminal};
 use solar_core::object::ObjectName;
-use solar_core::reference_grant::limits;
+use solar_core::reference_grant;
 use solar_core::release::ReleaseState;
 use solar_core::target_report::trust;
 use solar_explain::fleet::{self, Phase, SampledCause, Summary};
@@ -250,7 +250,8 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     let gap = |kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?.describe(kind)));
     (summary.held, summary.unmatched) =
         (releases::held(&snapshot.cache), releases::unmatched(&snapshot.cache));
-    (summary.grants, summary.elsewhere) = (limits::warnings(&snapshot.cache), releases::elsewhere(snapshot));
+    (summary.grants, summary.elsewhere) =
+        (reference_grant::warnings(&snapshot.cache), releases::elsewhere(snapshot));
     (summary.unverified, summary.behind) =
         (trust::warnings(&snapshot.cache), releases::behind(&snapshot.cache));
     Summary { unchecked: OBSTACLES.into_iter().chain(KINDS).filter_map(gap).collect(), ..summary }

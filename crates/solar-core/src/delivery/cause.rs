@@ -99,6 +99,8 @@ pub enum Cause {
     },
     /// The cause lies in this other object.
     LiesIn(Object),
+    /// The registry lacks the repository with this address, and does not create it on a push.
+    NoRepository(Box<str>),
 }
 
 impl Cause {
@@ -131,6 +133,7 @@ impl Cause {
             ),
             Self::Secret { name, .. } => (format!("Secret {name}"), "does not work for this registry"),
             Self::Host { host, .. } => (format!("registry host {host}"), "fails"),
+            Self::NoRepository(address) => (format!("repository {address}"), "does not exist"),
             Self::NoRegistryBinding { host, .. } => (format!("RegistryBinding for {host}"), "is missing"),
             Self::Quota(name) => (format!("ResourceQuota {name}"), "is exceeded"),
             Self::Finalizer(name) => (format!("finalizer {name}"), "is not removed by its program"),
@@ -151,6 +154,7 @@ impl Cause {
             Self::Secret { name, .. } => ("Secret", Some(("Secret", name)), None),
             Self::Quota(name) => ("Quota", Some(("ResourceQuota", name)), None),
             Self::Host { host, .. } => ("Host", None, Some(host)),
+            Self::NoRepository(address) => ("NoRepository", None, Some(address)),
             Self::NoRegistryBinding { host, release } => {
                 ("NoRegistryBinding", Some(("Release", release)), Some(host))
             }
@@ -174,6 +178,7 @@ impl Cause {
             "Secret" => Self::Secret { name: name()?, registry: None },
             "Quota" => Self::Quota(name()?),
             "Host" => Self::Host { host: host()?, is_plain: false },
+            "NoRepository" => Self::NoRepository(host()?),
             "NoRegistryBinding" => Self::NoRegistryBinding { host: host()?, release: name()? },
             _ => return None,
         })
@@ -191,6 +196,7 @@ mod tests {
             Cause::LiesIn(Object::new("RenderTask", &name)),
             Cause::Secret { name: name.clone(), registry: None },
             Cause::Quota(name.clone()),
+            Cause::NoRepository("r.example/fleet/web".into()),
             Cause::Host { host: "r.example".into(), is_plain: false },
             Cause::NoRegistryBinding { host: "r.example".into(), release: name.clone() },
         ] {

@@ -266,12 +266,14 @@ impl Evidence<'_> {
             .then(|| chart.describe_problem("The bootstrap chart"))
     }
 
-    /// Returns whether the cluster has failed to fetch a bootstrap chart before the last one was pushed.
+    /// Returns whether the cluster has failed to fetch a bootstrap chart before the last one was pushed, which may end that.
     pub fn has_missed_push(&self) -> bool {
         let (chart, time) = (&self.report.bootstrap, Some(self.report.time()));
         // Times are whole seconds. In the second of the first push, the failure of a new cluster is no news.
         let is_earlier = time < self.pushed_at || time == self.pushed_at && self.report.version == 0;
-        chart.state == ChartState::FetchFailed && is_earlier && !self.has_bootstrap()
+        // No push repairs a login. But until the first one, many registries refuse all who ask for the repository.
+        let is_locked_out = chart.lacks_login && self.report.version > 0;
+        chart.state == ChartState::FetchFailed && is_earlier && !is_locked_out && !self.has_bootstrap()
     }
 
     /// Returns the digest that a release's entry must have, and whether the report is older than that chart.
@@ -522,6 +524,22 @@ mod tests {
             let evidence = facts(&report).evidence.map(|it| Evidence { pushed_at: since, ..it });
             let found = word(Facts { evidence, pushed: Some(Pushed { since, ..PUSHED }), ..facts(&report) });
             assert_eq!(found, expected, "{report:?} {second}");
+        }
+    }
+
+    #[test]
+    fn a_later_push_does_not_end_a_refused_login_unless_the_cluster_is_new() {
+        for (message, version, expected) in [
+            ("GET r.example: UNAUTHORIZED: who are you", 3, "Obstructed"),
+            ("GET r.example: UNAUTHORIZED: who are you", 0, "Installing"),
+            ("GET r.example: NAME_UNKNOWN: no such repository", 3, "Installing"),
+        ] {
+            let mut bootstrap = chart(FetchFailed, 3, 0);
+            bootstrap["message"] = message.into();
+            let report = Observation { version, ..observed(bootstrap, chart(Installed, 1, 0)) };
+            let pushed_at = Timestamp::from_second(11).ok();
+            let evidence = facts(&report).evidence.map(|it| Evidence { pushed_at, ..it });
+            assert_eq!(word(Facts { evidence, ..facts(&report) }), expected, "{message} {version}");
         }
     }
 

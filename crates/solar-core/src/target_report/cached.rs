@@ -63,6 +63,8 @@ pub struct Observation {
     pub target_uid: Option<Box<str>>,
     /// The process that has written it, if it is known.
     pub reporter: Option<Box<str>>,
+    /// The version of the agent, escaped. Older agents do not say it.
+    pub agent_version: Option<Arc<str>>,
     /// The [chart path](layout) of the cluster's bootstrap charts, if it is known.
     pub follows: Option<Box<str>>,
     /// The installed bootstrap version.
@@ -109,6 +111,8 @@ pub struct Chart {
     pub lacks_variant: bool,
     /// Whether it fails because its namespace is missing, and its account may not create it.
     pub lacks_namespace: bool,
+    /// Whether it cannot be fetched because the cluster's login is missing or refused.
+    pub lacks_login: bool,
     /// The health of its workloads.
     pub health: Health,
     /// What it consists of, if it is installed and its reporter says that.
@@ -160,6 +164,8 @@ impl Chart {
             scaled_to_zero: chart.scaled_to_zero.unwrap_or_default(),
             lacks_variant: fails_with(api::ReportedChart::NO_SUCH_VARIANT),
             lacks_namespace: fails_with(api::ReportedChart::NO_SUCH_NAMESPACE),
+            lacks_login: chart.state == ChartState::FetchFailed
+                && chart.message.as_deref().is_some_and(is_about_login),
             health,
             contents: chart
                 .health
@@ -232,6 +238,16 @@ fn trips_over_digest(message: &str) -> bool {
     })
 }
 
+/// Returns whether Flux says in `message` that a registry refuses its credentials, or that it has none.
+///
+/// Flux has one reason for most failed pulls, so only the text tells. Each phrase has a space, which no name of a chart can have.
+fn is_about_login(message: &str) -> bool {
+    let message = message.to_ascii_lowercase();
+    [" unauthorized", ": denied: ", "403 forbidden", "authentication is required", "failed to get credential"]
+        .iter()
+        .any(|phrase| message.contains(phrase))
+}
+
 impl Observation {
     /// Returns the content of a report, or `None` if it is empty.
     pub fn of(spec: &api::TargetReportSpec) -> Option<Self> {
@@ -247,6 +263,7 @@ impl Observation {
             requested_at: spec.requested_at.as_ref().map(|time| time.0),
             target_uid: spec.target_uid.as_deref().map(Into::into),
             reporter: spec.reporter.as_deref().map(Into::into),
+            agent_version: spec.agent_version.as_deref().map(|version| escape::line(version).into()),
             follows: spec
                 .bootstrap_url
                 .as_deref()
@@ -258,6 +275,11 @@ impl Observation {
             bootstrap: chart(&spec.bootstrap.clone().unwrap_or_default()),
             releases: spec.releases.iter().map(chart).collect(),
         })
+    }
+
+    /// Returns whether an agent has written it. Otherwise it was carried in a file.
+    pub fn is_from_agent(&self) -> bool {
+        self.reporter.is_some() || self.target_uid.is_some()
     }
 
     /// Notes its first arrival.
@@ -279,8 +301,7 @@ impl Observation {
 
     /// Lets the troubles and the restarts in `earlier` go on, for each chart that is still the same.
     pub(super) fn continues(&mut self, earlier: &Self) {
-        let is_watched =
-            self.reporter.is_some() || self.target_uid.is_some() || self.observed_at == earlier.observed_at;
+        let is_watched = self.is_from_agent() || self.observed_at == earlier.observed_at;
         let now = self.arrived_at.unwrap_or(self.observed_at);
         let troubled = earlier.releases.iter().filter(|it| it.trouble().is_some() || it.restarts.is_some());
         let before: BTreeMap<_, _> = troubled.map(|it| (&*it.name, it)).collect();
@@ -314,6 +335,7 @@ impl Observation {
             arrived_at: _,
             requested_at: _,
             reporter: _,
+            agent_version: _,
             without_pods: _,
             trust: _,
             template_version,
@@ -382,7 +404,10 @@ impl CachedObject for CachedReport {
     }
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.meta.name);
-        if let Some(Observation { bootstrap, releases, .. }) = &mut self.observation {
+        if let Some(Observation { bootstrap, releases, agent_version, .. }) = &mut self.observation {
+            if let Some(version) = agent_version {
+                with.text(version);
+            }
             for Chart { name, version, app_version, .. } in releases.iter_mut().chain([bootstrap]) {
                 version.iter_mut().chain(app_version).chain([name]).for_each(|text| with.text(text));
             }
@@ -396,6 +421,22 @@ impl CachedObject for CachedReport {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_refused_or_missing_login_is_told_from_other_failures_to_fetch() {
+        for (message, expected) in [
+            ("GET https://r.example/v2/web/tags/list?n=1000: UNAUTHORIZED: authentication required", true),
+            ("GET https://r.example/token?scope=repository:web:pull: DENIED: denied", true),
+            ("HEAD https://r.example/v2/web/manifests/1: unexpected status code 401 Unauthorized", true),
+            ("HEAD https://r.example/v2/web/manifests/1: unexpected status code 403 Forbidden", true),
+            ("GET https://r.example/token: : Authentication is required", true),
+            (r#"failed to get credential: secrets "pull" not found"#, true),
+            ("GET https://r.example/v2/unauthorized/manifests/1: MANIFEST_UNKNOWN: manifest unknown", false),
+            ("failed to pull oci://r.example/denied: dial tcp: connect: permission denied", false),
+        ] {
+            assert_eq!(is_about_login(message), expected, "{message}");
+        }
+    }
 
     #[test]
     fn only_a_version_with_a_digest_outside_of_a_chart_reference_gets_the_remedy() {

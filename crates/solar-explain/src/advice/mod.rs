@@ -1,5 +1,6 @@
 //! What to do about a problem: a sentence, a command and a page of the manual.
 
+pub(crate) mod login;
 mod stall;
 
 use serde::Serialize;
@@ -11,6 +12,7 @@ use solar_api::conditions::{
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
+use solar_core::reference_grant::effect;
 use solar_core::target::HoldReason;
 
 use crate::cause::{Cause, Explanation, Object};
@@ -45,11 +47,24 @@ impl Advice {
     }
 }
 
-/// Like [`of`], but the status of the Release in `cache` completes the command for a stalled rollout.
+/// Like [`of`], but the objects in `cache` complete the remedy for a stalled rollout, a refused login and a faulty grant.
 pub fn in_cache(cache: &Cache, explanation: &Explanation) -> Advice {
     let release = &explanation.object().name;
     let stalled = explanation.stall(cache).and_then(|(state, it)| stall::advice(release, state, it));
-    stalled.unwrap_or_else(|| of(explanation))
+    stalled
+        .or_else(|| login::explained(cache, explanation))
+        .or_else(|| faulty_grant(cache, &explanation.cause))
+        .unwrap_or_else(|| of(explanation))
+}
+
+/// Returns the remedy if a grant that was probably meant for a refused reference has a mistake.
+fn faulty_grant(cache: &Cache, cause: &Cause) -> Option<Advice> {
+    let Cause::NotGranted { from, to } = cause else { return None };
+    Some(Advice::new(
+        format!("Correct or add a grant there. {}.", effect::between(cache, from, to)?),
+        format!("kubectl get referencegrants -n {} -o yaml", word(to)),
+        "grants#supported-references",
+    ))
 }
 
 /// Returns what to do about the cause of `explanation`.
@@ -73,6 +88,12 @@ pub fn of(explanation: &Explanation) -> Advice {
             "troubleshoot#tags-are-not-deleted",
         ),
         (Cause::Host { host: address, is_plain }, _) => return host(address, *is_plain),
+        (Cause::NoRepository(_), _) => (
+            "Create the repository, or let the registry create repositories on a push. Each Target and each Release needs one, and the command lists those that are known so far. Pushes continue within five minutes.",
+            "kubectl get rendertasks -A -o custom-columns=HOST:.spec.baseURL,REPOSITORY:.spec.repository"
+                .to_owned(),
+            "troubleshoot#a-missing-repository",
+        ),
         (Cause::Secret { name, .. }, _) => (
             "Correct the Secret, or the Registry that names it. Everything continues by itself within five minutes.",
             list("secrets", &name.namespace),

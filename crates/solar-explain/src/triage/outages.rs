@@ -12,13 +12,15 @@ use solar_core::target_report::{Chart, TroubleKind};
 
 use super::{Finding, Severity};
 use crate::fleet::{Phase, State};
-use crate::{Explanation, Snapshot, advice};
+use crate::{Cause, Explanation, Snapshot, advice};
 
 /// What the Targets of one finding have in common.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Key<'a> {
     /// This Release fails there.
     Release(&'a ObjectName),
+    /// They cannot log in to this Registry, which has their bootstrap charts.
+    Login(&'a ObjectName),
     /// Something else fails there, such as the bootstrap chart, with this message.
     Cluster(String),
     /// They are silent, and their reports have this problem, if any.
@@ -139,6 +141,9 @@ impl<'a> Search<'a> {
             .collect();
         match observation.map(|it| &it.bootstrap) {
             _ if !state.is_outage() => {}
+            Some(chart) if chart.lacks_login => {
+                keys.extend(cache.targets.get(target).map(|it| (Key::Login(&it.registry), None)));
+            }
             _ if keys.is_empty() => keys.push((Key::Cluster(state.message.clone()), None)),
             Some(chart) if chart.state.is_problem() => {
                 keys.push((Key::Cluster(chart.describe_problem("The bootstrap chart")), None));
@@ -161,10 +166,21 @@ impl<'a> Search<'a> {
             (Key::Cluster(message), _) if *message != state.message => of_target(message),
             _ => of_target(explanation.as_ref().map_or(&state.message, |it| &it.message)),
         };
-        let of_health = chart.filter(|it| it.is_unhealthy()).map(|_| advice::unhealthy(target));
+        let cache = &self.snapshot.cache;
+        // A missing RegistryBinding explains a refusal better.
+        let is_unbound =
+            explanation.as_ref().is_some_and(|it| matches!(it.cause, Cause::NoRegistryBinding { .. }));
+        let own = match (key, chart) {
+            (Key::Login(_), _) => Some(advice::login::bootstrap(cache, target)),
+            (_, Some(chart)) if chart.lacks_login && !is_unbound => {
+                Some(advice::login::release(cache, target, chart))
+            }
+            (_, Some(chart)) if chart.is_unhealthy() => Some(advice::unhealthy(target)),
+            _ => None,
+        };
         Finding {
             reported_at: explanation.as_ref().and_then(Explanation::reported_at),
-            advice: of_health.or_else(|| explanation.as_ref().map(advice::of)),
+            advice: own.or_else(|| explanation.as_ref().map(advice::of)),
             ..finding
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
-use solar_core::reference_grant::limits;
+use solar_core::reference_grant;
 use solar_core::release::CachedRelease;
 use solar_core::table::IndexKey;
 use solar_core::target::HoldReason;
@@ -23,7 +23,7 @@ pub(super) fn of(snapshot: &Snapshot) -> Vec<Finding> {
         object: Some(Object::new("Release", it.release)),
         ..Finding::new(Severity::Warning, String::new(), it.sentence)
     });
-    let sentences = [limits::warnings(cache), trust::warnings(cache)].concat();
+    let sentences = [reference_grant::warnings(cache), trust::warnings(cache)].concat();
     let sentences = sentences.into_iter().map(|it| Finding::new(Severity::Warning, String::new(), it));
     let sees_bindings =
         ["ReleaseBinding", "Profile"].iter().all(|kind| snapshot.listing(kind) == Some(&Ok(())));

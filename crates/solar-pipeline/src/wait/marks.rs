@@ -356,7 +356,13 @@ impl Site<'_> {
         let lacks_access = || {
             let found = self.view.snapshot.explain(&Object::new("Target", &self.target.meta.name));
             found.is_some_and(|it| {
-                matches!(it.cause, Cause::Secret { .. } | Cause::Host { .. } | Cause::Registry { .. })
+                matches!(
+                    it.cause,
+                    Cause::Secret { .. }
+                        | Cause::Host { .. }
+                        | Cause::NoRepository(_)
+                        | Cause::Registry { .. }
+                )
             })
         };
         match delivery.state {

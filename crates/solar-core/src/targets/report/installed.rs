@@ -282,8 +282,9 @@ impl<'a> Comparison<'a> {
                     ));
                 }
                 Some(name) => {
-                    // No correction is on its way to a suspended Target.
-                    let list = if self.view.target.suspended { &mut current } else { &mut earlier };
+                    // No correction is on its way to a suspended Target, and a new chart rarely brings another login.
+                    let lasts = self.view.target.suspended || chart.lacks_login;
+                    let list = if lasts { &mut current } else { &mut earlier };
                     list.push(chart.describe_problem(&format!("An earlier chart of Release {name}")));
                 }
                 None if self.current.is_some() && evidence.runs_bootstrap() => {
