@@ -1,6 +1,7 @@
 //! `trace`, `status` and `bootstrap`, against the embedded API server.
 
 mod on_call;
+mod surroundings;
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};

@@ -77,6 +77,7 @@ pub fn sentences(
         stages(cache, &|kind, name| scope(kind, name) && !with_stages.contains(name)),
         limits(cache, scope),
         signing(cache, scope),
+        providers(cache, scope),
     ];
     let sentence = |it: Finding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
     found.into_iter().flatten().map(sentence).collect()
@@ -172,6 +173,22 @@ pub fn signing(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
         manual(
             "Create a signing key, and name its Secret in spec.signingSecretRef of the Registry.",
             "signing",
+        )
+    })
+}
+
+/// Finds Registries with both a cloud provider and a pull Secret.
+pub fn providers(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+    let both = cache.registries.iter().filter(|registry| {
+        let pull = registry.pull.as_ref().filter(|it| it.secret.is_some());
+        pull.and_then(|it| it.options.as_ref()?.provider.as_ref()).is_some()
+            && scope("Registry", &registry.meta.name)
+    });
+    let message = "with both targetProvider and targetPullSecretName, so Flux ignores the provider";
+    about(both.map(|it| &it.meta.name), "Registry object", message, |_| {
+        manual(
+            "Remove spec.targetProvider to keep pulling with the Secret. To use the identity of the clusters instead, remove spec.targetPullSecretName, and connect them again.",
+            "registries#pull-settings",
         )
     })
 }

@@ -16,6 +16,7 @@ use solar_explain::escape::word;
 use solar_explain::fleet::{NOT_RECONCILED, Phase};
 use solar_explain::{Gap, Snapshot};
 
+use super::alerts::{self, Monitoring};
 use crate::agent::flux::NO_FLUX;
 
 const MIB: u64 = 1 << 20;
@@ -29,7 +30,7 @@ pub(super) struct Facts {
     pub controllers: Result<Vec<Controller>, String>,
     /// Whether the user may read CRDs. Otherwise the snapshot says nothing about them.
     pub reads_crds: Result<(), String>,
-    pub has_alerts: Result<bool, String>,
+    pub monitoring: Result<Monitoring, String>,
     pub now: Timestamp,
 }
 
@@ -67,8 +68,10 @@ pub(super) enum Check {
     Limits,
     /// Charts are signed, and the clusters verify them
     Signing,
-    /// The alert rules are installed
+    /// The alert rules are installed, and a Prometheus selects them
     Alerts,
+    /// No Registry has a cloud provider beside a pull Secret
+    Providers,
 }
 
 #[derive(Debug)]
@@ -95,7 +98,8 @@ impl Check {
             Self::Stages => stages(facts),
             Self::Limits => facts.need(&["ReferenceGrant"]).map(|()| doctor::limits(cache, ALL)),
             Self::Signing => signing(facts),
-            Self::Alerts => alerts(facts),
+            Self::Alerts => facts.monitoring.as_ref().map_err(Clone::clone).and_then(alerts::check),
+            Self::Providers => providers(facts),
         };
         match found {
             Ok(None) => Verdict::Passed,
@@ -119,6 +123,13 @@ impl Facts {
     fn need_targets(&self, kinds: &[&'static str]) -> Result<(), String> {
         self.need(&["Target"]).and(self.need(kinds))?;
         self.snapshot.cache.targets.iter().next().map(drop).ok_or_else(|| "there is no Target".to_owned())
+    }
+
+    /// Fails if `--namespace` has left out the Registry of a Target.
+    fn need_render_registries(&self) -> Result<(), String> {
+        let (cache, own) = (&self.snapshot.cache, self.snapshot.namespace.as_ref());
+        let foreign = cache.targets.iter().find(|it| own.is_some_and(|own| *own != it.registry.namespace));
+        foreign.map_or(Ok(()), |target| Err(format!("Registry {} is in another namespace", target.registry)))
     }
 
     /// Returns the Targets whose last report `matches`.
@@ -296,11 +307,8 @@ fn stages(facts: &Facts) -> Found {
 
 fn signing(facts: &Facts) -> Found {
     facts.need_targets(&["Registry"])?;
-    let (cache, own) = (&facts.snapshot.cache, facts.snapshot.namespace.as_ref());
-    if let Some(target) = cache.targets.iter().find(|it| own.is_some_and(|own| *own != it.registry.namespace))
-    {
-        return Err(format!("Registry {} is in another namespace", target.registry));
-    }
+    facts.need_render_registries()?;
+    let cache = &facts.snapshot.cache;
     if let Some(unsigned) = doctor::signing(cache, ALL) {
         return Ok(Some(unsigned));
     }
@@ -321,15 +329,12 @@ fn signing(facts: &Facts) -> Found {
     }))
 }
 
-fn alerts(facts: &Facts) -> Found {
-    Ok((!facts.has_alerts.clone()?).then(|| Finding {
-        message: "no PrometheusRule has the alerts of the controller, so failures raise no alert".to_owned(),
-        objects: Vec::new(),
-        advice: manual(
-            "Install the alerts. If Prometheus reads them from a file, pass --skip alerts.",
-            "monitoring#alerts",
-        ),
-    }))
+fn providers(facts: &Facts) -> Found {
+    facts.need(&["Registry"])?;
+    match doctor::providers(&facts.snapshot.cache, ALL) {
+        None => facts.need_render_registries().map(|()| None),
+        found => Ok(found),
+    }
 }
 
 #[cfg(test)]

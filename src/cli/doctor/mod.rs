@@ -1,6 +1,9 @@
 //! `solar-controller doctor`: what stands between an installation and production.
 
+mod agents;
+mod alerts;
 mod checks;
+mod monitoring;
 mod read;
 
 use std::fmt::Write as _;
@@ -41,6 +44,7 @@ struct Report {
     findings: Vec<Named<Finding>>,
     not_checked: Vec<Named<Unknown>>,
     passed: Vec<Check>,
+    agent_versions: Vec<agents::Version>,
 }
 
 #[derive(Debug, Serialize)]
@@ -73,6 +77,9 @@ pub fn run(args: &DoctorArgs) -> Result<ExitCode, String> {
             Verdict::Unknown(why) => report.not_checked.push(Named { check, result: Unknown { why } }),
         }
     }
+    if !args.skip.contains(&Check::Agents) {
+        report.agent_versions = agents::versions(&facts.snapshot);
+    }
     Terminal::print(&match args.output {
         Output::Text => text(&report, Terminal::of_stdout()),
         // All values are text.
@@ -98,6 +105,9 @@ fn text(report: &Report, terminal: Terminal) -> String {
             let _ = writeln!(text, "  {}", escape::line(&result.named()));
         }
         let _ = writeln!(text, "  {}\n  {}\n", escape::line(&advice.fix), as_typed(&advice.command));
+    }
+    for version in &report.agent_versions {
+        let _ = writeln!(text, "{}", escape::line(&version.line()));
     }
     for Named { check, result } in &report.not_checked {
         let _ = writeln!(text, "Not checked: {} ({})", name(*check), escape::line(&result.why));

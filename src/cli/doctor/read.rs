@@ -5,20 +5,18 @@ use std::cell::RefCell;
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams};
+use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
-use serde_json::Value;
 use solar_command::cluster::unreachable;
 use solar_core::object::ObjectName;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Problem, Raw, Source};
 
 use super::checks::{Controller, Facts};
+use super::monitoring;
 
 const KINDS: [&str; 6] =
     ["Target", "TargetReport", "Release", "ReleaseBinding", "ReferenceGrant", "Registry"];
-/// The alert by which the rules of this project are recognized.
-const ALERT: &str = "SolarControllerDown";
 
 pub(super) async fn facts(
     client: &Client,
@@ -33,7 +31,7 @@ pub(super) async fn facts(
             without_defaults.borrow_mut().push(raw.name());
         }
     };
-    let ((), controllers, reads_crds, has_alerts) = tokio::join!(biased; source.list(&KINDS, note), controllers(client), reads_crds(client), has_alerts(client));
+    let ((), controllers, reads_crds, monitoring) = tokio::join!(biased; source.list(&KINDS, note), controllers(client), reads_crds(client), monitoring::read(client));
     if let Some(Err(Gap::Unreachable(why))) = source.snapshot().listing("Target") {
         return Err(unreachable(url, why));
     }
@@ -63,7 +61,7 @@ pub(super) async fn facts(
     }
     source.check(now).await;
     let without_defaults = without_defaults.into_inner();
-    Ok(Facts { snapshot: source.into_snapshot(), without_defaults, controllers, reads_crds, has_alerts, now })
+    Ok(Facts { snapshot: source.into_snapshot(), without_defaults, controllers, reads_crds, monitoring, now })
 }
 
 async fn controllers(client: &Client) -> Result<Vec<Controller>, String> {
@@ -106,22 +104,6 @@ async fn reads_crds(client: &Client) -> Result<(), String> {
     let name = format!("targets.{}", solar_api::GROUP);
     let read = Api::<CustomResourceDefinition>::all(client.clone()).get_opt(&name).await;
     read.map(drop).map_err(|error| format!("cannot read CRDs: {}", Problem::from(error)))
-}
-
-async fn has_alerts(client: &Client) -> Result<bool, String> {
-    let kind = ApiResource::from_gvk(&GroupVersionKind::gvk("monitoring.coreos.com", "v1", "PrometheusRule"));
-    let has_alert = |object: &DynamicObject| {
-        let items = |list: &Value| list.as_array().cloned().unwrap_or_default();
-        items(&object.data["spec"]["groups"])
-            .iter()
-            .flat_map(|it| items(&it["rules"]))
-            .any(|it| it["alert"] == ALERT)
-    };
-    match Api::<DynamicObject>::all_with(client.clone(), &kind).list(&ListParams::default()).await {
-        Ok(found) => Ok(found.iter().any(has_alert)),
-        Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
-        Err(error) => Err(format!("cannot list PrometheusRules: {}", Problem::from(error))),
-    }
 }
 
 #[cfg(test)]

@@ -1,0 +1,48 @@
+//! The versions of the agents that run.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use solar_command::terminal::counted;
+use solar_explain::Snapshot;
+use solar_explain::fleet::Phase;
+
+/// The most Targets that a line names.
+const NAMED: usize = 3;
+
+/// The agents of one version.
+#[derive(Debug, Serialize)]
+pub(super) struct Version {
+    /// `None` for agents that are too old to report it.
+    version: Option<String>,
+    targets: Vec<String>,
+}
+
+impl Version {
+    pub(super) fn line(&self) -> String {
+        let version = self.version.as_deref().unwrap_or("of an unreported version");
+        let such_as = if self.targets.len() > NAMED { ", such as" } else { ":" };
+        let named = self.targets[..self.targets.len().min(NAMED)].join(", ");
+        format!("Agent {version} on {}{such_as} {named}", counted(self.targets.len(), "Target"))
+    }
+}
+
+/// Returns the versions, the most common first. A silent cluster or a carried report shows no running agent.
+pub(super) fn versions(snapshot: &Snapshot) -> Vec<Version> {
+    let (cache, mut targets) = (&snapshot.cache, BTreeMap::<_, Vec<_>>::new());
+    for target in cache.targets.iter() {
+        let name = &target.meta.name;
+        let is_silent = snapshot.shown_state(name).is_some_and(|it| it.phase == Phase::Silent);
+        let report = cache.reports.get(name).and_then(|it| it.of_target(target).ok());
+        if let Some(report) = report.filter(|it| it.is_from_agent() && !is_silent) {
+            targets.entry(report.agent_version.as_deref()).or_default().push(name.to_string());
+        }
+    }
+    let version = |(version, mut targets): (Option<&str>, Vec<String>)| {
+        targets.sort();
+        Version { version: version.map(str::to_owned), targets }
+    };
+    let mut found: Vec<_> = targets.into_iter().map(version).collect();
+    found.sort_by_key(|it| std::cmp::Reverse(it.targets.len()));
+    found
+}
