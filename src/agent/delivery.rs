@@ -1,5 +1,8 @@
 //! Writes the report when it is due.
 
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Client;
@@ -14,7 +17,7 @@ use tokio::sync::watch::{Receiver, Sender};
 use super::follow::Listing;
 use super::schedule::Schedule;
 use super::workloads::Watched;
-use super::{Agent, ProblemLog, Target, flux, problem};
+use super::{Agent, ProblemLog, Program, Target, flux, handover, problem};
 use crate::adapters::kubernetes::{Problem, json_patch};
 
 const FIELD_MANAGER: &str = "solar-agent";
@@ -51,6 +54,7 @@ fn current(
 /// Delivers reports forever.
 pub(super) async fn deliver(
     agent: &Agent,
+    program: &Program,
     mut releases: Receiver<Listing<HelmRelease>>,
     mut sources: Receiver<Listing<OciRepository>>,
     workloads: &Sender<Watched>,
@@ -60,6 +64,7 @@ pub(super) async fn deliver(
     let mut writer = Writer { agent, client: None, skew: SignedDuration::ZERO };
     let (mut target, mut target_log) = (None, ProblemLog::default());
     let reporter = format!("{:016x}", agent.rng("reporter").u64(..));
+    let (mut borrowed_name, mut alone) = (None, pin!(handover::until_alone(agent)));
     let mut health = workloads.subscribe();
     let (mut has_gap, mut has_recalled) = (false, false);
     loop {
@@ -84,7 +89,8 @@ pub(super) async fn deliver(
         let report = report.map(|it| TargetReportSpec {
             target_uid,
             requested_at,
-            reporter: Some(reporter.clone()),
+            reporter: borrowed_name.clone().or_else(|| Some(reporter.clone())),
+            agent_version: Some(program.version.to_owned()),
             ..it
         });
         let interval = target.as_ref().map_or(DEFAULT_INTERVAL, |target| target.interval);
@@ -92,9 +98,12 @@ pub(super) async fn deliver(
         let due = report.as_ref().map(|report| schedule.due(report, interval, now));
         if let Some(report) = report.filter(|_| due <= Some(now)) {
             if !has_recalled {
-                match writer.read_skipped_hooks().await {
-                    Ok(names) => {
-                        workloads.send_modify(|it| it.installations.recall(names));
+                match writer.read().await {
+                    Ok(stored) => {
+                        workloads.send_modify(|it| it.installations.recall(stored.skipped_hooks));
+                        if stored.reporter.is_some() && handover::has_company(agent).await {
+                            borrowed_name = stored.reporter;
+                        }
                         has_recalled = true;
                     }
                     Err(problem) => {
@@ -116,6 +125,7 @@ pub(super) async fn deliver(
             match writer.write(&report).await {
                 Ok(()) => {
                     log.succeeded(WHAT);
+                    program.has_reported.store(true, Ordering::Relaxed);
                     schedule.sent(report, agent.clock.now(), wall);
                 }
                 Err(problem) => {
@@ -134,6 +144,7 @@ pub(super) async fn deliver(
             _ = sources.changed() => {}
             _ = health.changed() => {}
             _ = targets.changed() => {}
+            () = &mut alone, if borrowed_name.is_some() => borrowed_name = None,
             () = tokio::time::sleep_until(agent.clock.instant(wake.unwrap_or(now))), if wake.is_some() => {}
         }
     }
@@ -148,18 +159,20 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Returns `skippedHooks` of the stored report. The cluster does not show them, so the first write must not erase them.
-    async fn read_skipped_hooks(&mut self) -> Result<Vec<String>, String> {
+    /// Returns the stored report. The cluster does not show its `skippedHooks`, so the first write must not erase them.
+    async fn read(&mut self) -> Result<TargetReportSpec, String> {
         let (client, name) = ((self.agent.management)().await?, &self.agent.target);
         let api = Api::<TargetReport>::namespaced(client.clone(), &name.namespace);
-        let names = match api.get(&name.name).await.map_err(problem) {
-            Ok(report) => report.spec.skipped_hooks,
+        let stored = match api.get(&name.name).await.map_err(problem) {
+            Ok(report) => report.spec,
             // An account may only be allowed to write, and a write replaces a report that cannot be parsed.
-            Err(Problem::NotFound | Problem::Forbidden(_) | Problem::Unreadable(_)) => Vec::new(),
+            Err(Problem::NotFound | Problem::Forbidden(_) | Problem::Unreadable(_)) => {
+                TargetReportSpec::default()
+            }
             Err(problem) => return Err(problem.to_string()),
         };
         self.client = Some(client);
-        Ok(names)
+        Ok(stored)
     }
 
     async fn write(&mut self, report: &TargetReportSpec) -> Result<(), String> {

@@ -7,6 +7,7 @@ mod delivery;
 mod fetch;
 pub mod flux;
 mod follow;
+pub(crate) mod handover;
 mod hooks;
 mod repair;
 mod resources;
@@ -15,6 +16,7 @@ pub mod token;
 mod workloads;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use futures::future::{BoxFuture, join_all};
@@ -56,6 +58,22 @@ pub struct Agent {
     pub seed: u64,
 }
 
+/// What the program and its agent tell each other.
+#[derive(Debug)]
+pub(crate) struct Program {
+    /// The version for the reports.
+    pub version: &'static str,
+    /// Whether the management cluster has accepted a report of this process.
+    pub has_reported: AtomicBool,
+}
+
+impl Program {
+    /// Without a `version` that names the commit, it has that of the crate.
+    pub fn new(version: Option<&'static str>) -> Self {
+        Self { version: version.unwrap_or(env!("CARGO_PKG_VERSION")), has_reported: AtomicBool::new(false) }
+    }
+}
+
 /// What the agent needs of its Target.
 #[derive(Clone, Debug, PartialEq)]
 struct Target {
@@ -82,6 +100,11 @@ impl From<&Value> for Target {
 impl Agent {
     /// Runs forever.
     pub async fn run(&self) {
+        Box::pin(self.run_in(&Program::new(None))).await;
+    }
+
+    /// Runs forever, as a part of `program`.
+    pub(crate) async fn run_in(&self, program: &Program) {
         let (releases, sources, target) = (channel(), channel(), channel());
         let of_flux = |resource| Source {
             connect: &self.cluster,
@@ -127,6 +150,7 @@ impl Agent {
             follow(own_target, &target, self.rng("target")),
             Box::pin(delivery::deliver(
                 self,
+                program,
                 releases.subscribe(),
                 sources.subscribe(),
                 watched,

@@ -1,5 +1,7 @@
 //! The accounts of agents, and reports on a server that tracks the time of writes. Both need kube-apiserver.
 
+mod upgrades;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 

@@ -46,6 +46,10 @@ pub struct TargetReportSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub reporter: Option<String>,
+    /// The version of the agent that wrote the report. Absent from older agents, and from the command `report`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub agent_version: Option<String>,
     /// The address from which the cluster pulls its bootstrap charts. A report does not count for another Target.
     #[serde(default, rename = "bootstrapURL", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]

@@ -2,31 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
+use serde_json::{Value, json};
 use solar_core::object::ObjectName;
 
+use super::HEALTH_VARIABLE;
 use super::options::AgentOptions;
 use crate::agent::token::{KUBECONFIG_KEY, NAME};
 use crate::cli::bootstrap::{BootstrapArgs, quoted};
 
-/// Returns the account, the roles and the Deployment of the agent as YAML.
-pub(in crate::cli) fn agent_manifests(target: &ObjectName, args: &BootstrapArgs) -> String {
-    let local = concat!("solar-controller:", env!("CARGO_PKG_VERSION"));
-    let (image, policy) =
-        args.agent_image.as_deref().map_or((local, "Never"), |image| (image, "IfNotPresent"));
-    let flags = [
-        "agent".to_owned(),
-        target.to_string(),
-        format!("--management-kubeconfig=/etc/{NAME}/{KUBECONFIG_KEY}"),
-        format!("--flux-namespace={}", args.flux_namespace),
-        "--log-format=json".to_owned(),
-    ];
-    let flags = flags.into_iter().chain(args.read_only.then(|| "--read-only".to_owned()));
-    let flags = flags.map(|flag| quoted(&flag)).collect::<Vec<_>>().join("\n            - ");
-    let fetch = if args.read_only {
-        ""
-    } else {
-        "  # Asks Flux to fetch a new version at once. This also allows changing the address; --read-only leaves it out.
+/// The rules that `--read-only` leaves out.
+const PATCH_RULES: &str = "  # Asks Flux to fetch a new version at once. This also allows changing the address; --read-only leaves it out.
   - apiGroups: [source.toolkit.fluxcd.io]
     resources: [ocirepositories]
     resourceNames: [bootstrap]
@@ -35,13 +20,88 @@ pub(in crate::cli) fn agent_manifests(target: &ObjectName, args: &BootstrapArgs)
   - apiGroups: [helm.toolkit.fluxcd.io]
     resources: [helmreleases]
     verbs: [patch]
-"
-    };
-    let (image, namespace) = (quoted(image), quoted(&args.flux_namespace));
-    let cluster_role = quoted(&format!("{NAME}-{}", args.flux_namespace));
+";
+const READ_ONLY_FLAG: &str = "            - \"--read-only\"\n";
+
+/// The start of the chart's template.
+const LOOKUPS: &str = r#"{{- /*
+The chart does not mention what `connect` has set for one cluster, so Helm leaves that alone: the Secret with the token, the
+tolerations, the node selector and the roles of --agent-may-read. Only --read-only is in a list that Helm replaces.
+*/ -}}
+{{- $running := lookup "apps/v1" "Deployment" .Release.Namespace "solar-agent" }}
+{{- if and (not $running) (lookup "v1" "Namespace" "" .Release.Namespace) }}
+{{- fail (printf "The cluster has no agent in the namespace %s. Run `solar-controller connect`, or leave this Target out of the Release" .Release.Namespace) }}
+{{- end }}
+{{- $readOnly := .Values.readOnly }}
+{{- range dig "spec" "template" "spec" "containers" list $running }}
+{{- $readOnly = or $readOnly (has "--read-only" (.args | default list)) }}
+{{- end }}
+"#;
+const PULL_SECRETS: &str = "{{- with .Values.imagePullSecrets }}
+      imagePullSecrets: {{ toJson . }}
+{{- end }}
+";
+
+/// What differs between the objects for one cluster and the chart for all.
+struct Parts<'a> {
+    target: &'a str,
+    namespace: &'a str,
+    /// This and the following fields are YAML.
+    image: &'a str,
+    pull_policy: &'a str,
+    patch_rules: &'a str,
+    more_flags: &'a str,
+    pod_fields: &'a str,
+    readers: &'a str,
+}
+
+/// Returns the account, the roles and the Deployment of the agent as YAML.
+pub(in crate::cli) fn agent_manifests(target: &ObjectName, args: &BootstrapArgs) -> String {
+    let local = concat!("solar-controller:", env!("CARGO_PKG_VERSION"));
+    let (image, pull_policy) =
+        args.agent_image.as_deref().map_or((local, "Never"), |image| (image, "IfNotPresent"));
+    let (patch_rules, more_flags) = if args.read_only { ("", READ_ONLY_FLAG) } else { (PATCH_RULES, "") };
+    objects(&Parts {
+        target: &target.to_string(),
+        namespace: &args.flux_namespace,
+        image: &quoted(image),
+        pull_policy,
+        patch_rules,
+        more_flags,
+        pod_fields: &placement(&args.agent_options),
+        readers: &readers(args),
+    })
+}
+
+/// Returns the same objects as a template for Helm.
+pub(super) fn chart_template() -> String {
+    let when = |condition: &str, lines: &str| ["{{- if ", condition, " }}\n", lines, "{{- end }}\n"].concat();
+    let objects = objects(&Parts {
+        target: "{{ .Values.target }}",
+        namespace: "{{ .Release.Namespace }}",
+        image: "{{ .Values.image | quote }}",
+        pull_policy: "IfNotPresent",
+        patch_rules: &when("not $readOnly", PATCH_RULES),
+        more_flags: &when("$readOnly", READ_ONLY_FLAG),
+        pod_fields: PULL_SECRETS,
+        readers: "",
+    });
+    [LOOKUPS, &objects].concat()
+}
+
+/// Returns whether the chart has `object`, which is one of the objects for a cluster with Flux in `namespace`.
+pub(in crate::cli) fn is_in_chart(object: &Value, namespace: &str) -> bool {
+    let name = &object["metadata"]["name"];
+    name == NAME || *name == format!("{NAME}-{namespace}")
+}
+
+fn objects(parts: &Parts<'_>) -> String {
+    let Parts { target, patch_rules, readers, .. } = parts;
+    let namespace = quoted(parts.namespace);
+    let cluster_role = quoted(&format!("{NAME}-{}", parts.namespace));
     let metadata = format!("metadata:\n  name: {NAME}\n  namespace: {namespace}");
-    let binding = cluster_role_binding(&cluster_role, &namespace);
-    let (placement, reader) = (placement(&args.agent_options), readers(args));
+    let (binding, deployment) =
+        (cluster_role_binding(&cluster_role, &namespace), deployment(parts, &metadata));
     format!(
         "---
 # The agent needs the Secret {NAME}, which `solar-controller agent-account {target} --secret` prints.
@@ -58,13 +118,17 @@ rules:
     verbs: [list, watch]
   - apiGroups: [source.toolkit.fluxcd.io]
     resources: [ocirepositories]
-    verbs: [list, watch]
+    verbs: [get, list, watch]
+  # Shows whether Flux can decrypt the Secrets of workloads.
+  - apiGroups: [kustomize.toolkit.fluxcd.io]
+    resources: [kustomizations]
+    verbs: [get]
   # Stores the renewed token.
   - apiGroups: [\"\"]
     resources: [secrets]
     resourceNames: [{NAME}]
     verbs: [get, patch]
-{fetch}---
+{patch_rules}---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 {metadata}
@@ -94,14 +158,38 @@ rules:
   - apiGroups: [\"\"]
     resources: [nodes]
     verbs: [list, watch]
-{binding}{reader}---
+  # Shows whether an ExternalSecret is in sync. It holds no value of a Secret.
+  - apiGroups: [external-secrets.io]
+    resources: [externalsecrets]
+    verbs: [get]
+{binding}{readers}{deployment}"
+    )
+}
+
+fn deployment(parts: &Parts<'_>, metadata: &str) -> String {
+    let Parts { image, pull_policy, more_flags, pod_fields, .. } = parts;
+    let flags = [
+        "agent".to_owned(),
+        parts.target.to_owned(),
+        format!("--management-kubeconfig=/etc/{NAME}/{KUBECONFIG_KEY}"),
+        format!("--flux-namespace={}", parts.namespace),
+        "--log-format=json".to_owned(),
+    ];
+    let flags = flags.map(|flag| quoted(&flag)).join("\n            - ");
+    format!(
+        "---
 apiVersion: apps/v1
 kind: Deployment
 {metadata}
 spec:
   replicas: 1
+  # The old agent goes on reporting until the new one has reported, and has kept running.
+  minReadySeconds: 10
   strategy:
-    type: Recreate
+    type: RollingUpdate
+    rollingUpdate:
+      maxSurge: 1
+      maxUnavailable: 0
   selector:
     matchLabels:
       app.kubernetes.io/name: {NAME}
@@ -111,16 +199,24 @@ spec:
         app.kubernetes.io/name: {NAME}
     spec:
       serviceAccountName: {NAME}
-{placement}      securityContext:
+{pod_fields}      securityContext:
         runAsNonRoot: true
         seccompProfile:
           type: RuntimeDefault
       containers:
         - name: agent
           image: {image}
-          imagePullPolicy: {policy}
+          imagePullPolicy: {pull_policy}
           args:
             - {flags}
+{more_flags}          env:
+            - name: {HEALTH_VARIABLE}
+              value: \":8081\"
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: 8081
+            periodSeconds: 5
           resources:
             requests:
               cpu: 10m

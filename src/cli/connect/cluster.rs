@@ -14,7 +14,7 @@ use solar_report::BOOTSTRAP;
 use super::{POLL_INTERVAL, checks, note, warning};
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::agent::token::{FIELD_MANAGER, NAME};
-use crate::agent::{flux, problem};
+use crate::agent::{flux, handover, problem};
 use crate::cli::agent::options::AgentOptions;
 
 /// How often a throttled list is repeated.
@@ -188,14 +188,53 @@ impl TargetCluster<'_> {
         Ok(flags.any(|flag| flag == "--read-only"))
     }
 
-    /// Describes the agent's Pod, as the likely cause of a missing report.
+    /// Returns the agent's Deployment and the name of its HelmRelease, if it has one. The label stays when a Release is removed.
+    pub async fn delivered_agent(&self) -> Result<Option<(Deployment, String)>, String> {
+        let Some(agent) = self.get::<Deployment>(NAME).await? else { return Ok(None) };
+        let Some(owner) = agent.labels().get("helm.toolkit.fluxcd.io/name").cloned() else { return Ok(None) };
+        let api = flux::api(self.client.clone(), Some(self.namespace), &flux::helm_releases());
+        let found = api.get_opt(&owner).await;
+        let found =
+            found.map_err(|error| self.failed(&format!("read HelmRelease {owner}"), &error.into()))?;
+        Ok(found.map(|_| (agent, owner)))
+    }
+
+    /// Merges `patch` into the agent's Deployment, and returns whether that has changed it.
+    pub async fn patch_agent(&self, patch: &Value) -> Result<bool, String> {
+        let before = self.get::<Deployment>(NAME).await?.and_then(|it| it.metadata.generation);
+        let api = Api::<Deployment>::namespaced(self.client.clone(), self.namespace);
+        let params = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
+        let after = api.patch(NAME, &params, &Patch::Merge(patch)).await;
+        let after =
+            after.map_err(|error| self.failed(&format!("update Deployment {NAME}"), &error.into()))?;
+        let is_changed = before != after.metadata.generation;
+        if is_changed {
+            note(&format!("Updated the settings of Deployment {NAME} on the cluster."));
+        }
+        Ok(is_changed)
+    }
+
+    /// Returns whether a Pod with earlier settings may still report.
+    pub async fn is_replacing_agent(&self) -> bool {
+        let Ok(agent) = self.get::<Deployment>(NAME).await else { return true };
+        let agent = agent.unwrap_or_default();
+        let status = agent.status.unwrap_or_default();
+        let has_pods = status.replicas > Some(0);
+        has_pods
+            && (status.observed_generation < agent.metadata.generation
+                || status.updated_replicas < status.replicas)
+    }
+
+    /// Describes the agent's newest Pod, as the likely cause of a missing report.
     pub async fn agent_state(&self) -> String {
-        let of_agent = ListParams::default().labels(&format!("app.kubernetes.io/name={NAME}"));
-        let pods = match Api::<Pod>::namespaced(self.client.clone(), self.namespace).list(&of_agent).await {
+        let api = Api::<Pod>::namespaced(self.client.clone(), self.namespace);
+        let pods = match api.list(&handover::own_pods()).await {
             Ok(pods) => pods,
             Err(error) => return self.failed("list Pods", &error.into()),
         };
-        let Some(status) = pods.into_iter().find_map(|pod| pod.status) else {
+        let newest =
+            pods.into_iter().max_by_key(|pod| pod.metadata.creation_timestamp.as_ref().map(|it| it.0));
+        let Some(status) = newest.and_then(|pod| pod.status) else {
             return format!("the Deployment {}/{NAME} has no Pod", self.namespace);
         };
         let state =

@@ -4,6 +4,7 @@
 
 mod checks;
 mod cluster;
+mod delivered;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -27,6 +28,7 @@ use solar_explain::escape;
 
 use self::cluster::TargetCluster;
 use super::agent::account::{AccessArgs, Account, yaml};
+use super::agent::manifests::is_in_chart;
 use super::agent::options::AgentOptions;
 use super::bootstrap::{self, BootstrapArgs};
 use super::connection::{ConnectArgs, TargetArgs, namespace_name};
@@ -57,7 +59,7 @@ pub struct ConnectClusterArgs {
     /// Label to set on the Target; can be repeated
     #[arg(long, value_parser = label, value_name = "KEY=VALUE")]
     pub label: Vec<(String, String)>,
-    /// Image for the agent. Use the controller's image, which contains the agent
+    /// Image for the agent. Use the controller's image, which contains the agent. It has no effect once a Release delivers the agent
     #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new(), value_name = "IMAGE")]
     pub agent_image: String,
     /// Registry object to which a new Target's charts are pushed. Optional if only one Registry in the namespace has push credentials
@@ -97,7 +99,7 @@ pub struct ConnectClusterArgs {
     pub connect: ConnectArgs,
 }
 
-fn label(text: &str) -> Result<(String, String), String> {
+pub(super) fn label(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
     pair.map(|(key, value)| (key.into(), value.into())).ok_or_else(|| "write it like ring=canary".to_owned())
 }
@@ -156,6 +158,8 @@ struct Plan {
     objects: Vec<Value>,
     /// Whether the cluster needs the Target's certificates before these objects.
     is_signed: bool,
+    /// If a Release delivers the agent, the patch with the settings that belong to this cluster.
+    agent_settings: Option<Value>,
 }
 
 impl Job<'_> {
@@ -252,18 +256,44 @@ impl Job<'_> {
             }
         }
         let address = args.access.address(&args.connect).await?;
-        // An agent keeps a connection that works. Only after a restart does its report prove another address.
-        let checksum = STANDARD.encode(Sha256::digest(json!(address).to_string()));
-        for agent in objects.iter_mut().filter(|it| it["kind"] == "Deployment") {
-            agent["spec"]["template"]["metadata"]["annotations"] = json!({ "checksum/management": checksum });
-        }
+        let agent_settings = self.fit_agent(&mut objects, &address).await?;
         Ok(Plan {
             stored,
             target,
             address,
             is_signed,
+            agent_settings,
             objects: copies.into_values().chain(objects).collect(),
         })
+    }
+
+    /// Makes the agent in `objects` restart for another `address`. If a Release delivers the agent, this removes the objects of its
+    /// chart instead, and returns the patch for the running agent.
+    async fn fit_agent(
+        &self,
+        objects: &mut Vec<Value>,
+        address: &kube::config::Cluster,
+    ) -> Result<Option<Value>, String> {
+        // An agent keeps a connection that works. Only after a restart does its report prove another address.
+        let checksum = STANDARD.encode(Sha256::digest(json!(address).to_string()));
+        let annotations = json!({ "checksum/management": checksum });
+        let Some((running, owner)) = self.cluster.delivered_agent().await? else {
+            for agent in objects.iter_mut().filter(|it| it["kind"] == "Deployment") {
+                agent["spec"]["template"]["metadata"]["annotations"] = annotations.clone();
+            }
+            return Ok(None);
+        };
+        if self.args.read_only && !self.cluster.has_read_only_agent().await? {
+            return Err(format!(
+                "a Release delivers the agent, with the HelmRelease {owner}, so --read-only would have no effect: leave it \
+                 out, and give this Target the value `readOnly: true` in that Release"
+            ));
+        }
+        note(&format!(
+            "A Release delivers the agent, with the HelmRelease {owner}, so its image and its roles stay as they are."
+        ));
+        objects.retain(|it| !is_in_chart(it, self.cluster.namespace));
+        Ok(Some(delivered::settings(&json!(running), &annotations, &self.args.agent_options)))
     }
 
     /// Checks whether `target` already has a cluster. The cluster to connect follows no Target.
@@ -381,7 +411,13 @@ impl Job<'_> {
         for object in &plan.objects {
             needs_new_report |= self.cluster.apply(object).await? && object["kind"] == "Deployment";
         }
-        self.wait(&target, earlier.map(|it| it.0).filter(|_| needs_new_report)).await
+        // The rollout of a Release is not for this command to wait for.
+        let mut owns_pod = true;
+        if let Some(settings) = &plan.agent_settings {
+            owns_pod = self.cluster.patch_agent(settings).await?;
+            needs_new_report |= owns_pod;
+        }
+        self.wait(&target, earlier.map(|it| it.0).filter(|_| needs_new_report), owns_pod).await
     }
 
     /// Returns the agent's token, and whether its present one works.
@@ -433,12 +469,19 @@ impl Job<'_> {
         }
     }
 
-    /// Waits for a report that counts, other than the report observed at `outdated`.
-    async fn wait(&self, target: &Target, outdated: Option<jiff::Timestamp>) -> Result<(), String> {
+    /// Waits for a report that counts, other than the report observed at `outdated`. If this command `owns_pod`, the reports of
+    /// an earlier Pod prove nothing.
+    async fn wait(
+        &self,
+        target: &Target,
+        outdated: Option<jiff::Timestamp>,
+        owns_pod: bool,
+    ) -> Result<(), String> {
         let (name, cached, mut shown) = (self.name, CachedTarget::from(target), String::new());
         let deadline = self.clock.elapsed().saturating_add(self.args.timeout);
         loop {
-            if let Ok(Some(report)) = self.find::<TargetReport>().await {
+            let has_earlier_pod = owns_pod && self.cluster.is_replacing_agent().await;
+            if !has_earlier_pod && let Ok(Some(report)) = self.find::<TargetReport>().await {
                 let cached_report = CachedReport::from(&report);
                 let counted = standing(&cached_report, &cached, self.clock.wall());
                 if counted.is_ok_and(|(it, _)| Some(it.observed_at) != outdated && it.follows.is_some()) {
@@ -454,8 +497,13 @@ impl Job<'_> {
             }
             let state = self.cluster.agent_state().await;
             if self.clock.elapsed() >= deadline {
+                let who = if has_earlier_pod {
+                    "the earlier agent still runs, because the new one"
+                } else {
+                    "the cluster"
+                };
                 return Err(format!(
-                    "the cluster has not reported within --timeout: {}. Everything is applied. \
+                    "{who} has not reported within --timeout: {}. Everything is applied. \
                      See `kubectl logs deployment/{NAME} -n {}` on the cluster",
                     escape::line(&state),
                     self.cluster.namespace

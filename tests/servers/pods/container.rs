@@ -128,6 +128,7 @@ fn environment(cluster: &TestCluster, image: &Image, pod: &Value) -> Vec<(String
         ("SOLAR_HEALTH_BIND_ADDRESS", "127.0.0.1:0"),
         ("SOLAR_METRICS_BIND_ADDRESS", "127.0.0.1:0"),
         ("SOLAR_DEBUG_BIND_ADDRESS", "127.0.0.1:0"),
+        ("SOLAR_AGENT_HEALTH_BIND_ADDRESS", "127.0.0.1:0"),
     ];
     let of_image = items(&image.config["Env"]).map(|entry| text(entry).split_once('=').unwrap());
     let of_pod = items(&pod["spec"]["containers"][0]["env"]).map(|entry| {
@@ -135,7 +136,7 @@ fn environment(cluster: &TestCluster, image: &Image, pod: &Value) -> Vec<(String
         let value = field.and_then(|path| pod.pointer(&format!("/{}", path.replace('.', "/"))));
         (text(&entry["name"]), text(value.unwrap_or(&entry["value"])))
     });
-    of_image.chain(of_node).chain(of_pod).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    of_image.chain(of_pod).chain(of_node).map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
 /// The names and contents of files.
