@@ -16,10 +16,12 @@ const GROUPS: [(&str, &[&str]); 5] = [
         "For operators of target clusters",
         &[
             "connect",
+            "convert",
             "suspend",
             "resume",
             "bootstrap",
             "agent-account",
+            "agent-release",
             "agent",
             "report",
             "export",
@@ -96,7 +98,13 @@ const HEADINGS: [(&str, &[&str], &[&str]); 8] = [
     (
         "Metrics and logs",
         &["log-format"],
-        &["metrics-per-release", "metrics-secure", "metrics-cert-file", "metrics-key-file"],
+        &[
+            "metrics-per-release",
+            "metrics-announcements",
+            "metrics-secure",
+            "metrics-cert-file",
+            "metrics-key-file",
+        ],
     ),
 ];
 
@@ -137,6 +145,7 @@ const EXAMPLES: &[&str] = &[
     "connect fleet/edge-1 --cluster-context edge-1 --agent-image IMAGE",
     "bootstrap fleet/edge-1",
     "agent-account fleet/edge-1",
+    "agent-release --agent-image IMAGE --output-dir fleet/agent",
     "agent fleet/edge-1 --management-kubeconfig edge-1.kubeconfig",
     "report fleet/edge-1 --context edge-1 --wait",
     "export fleet/edge-1 --strict -o june.tar --since may.tar",

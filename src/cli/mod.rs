@@ -12,6 +12,7 @@ pub mod completions;
 pub mod confirm_removal;
 pub mod connect;
 pub mod connection;
+pub mod convert;
 pub mod crds;
 pub mod debug;
 #[cfg(feature = "dev")]
@@ -55,12 +56,14 @@ use self::accept_restore::AcceptRestoreArgs;
 use self::activity::ActivityArgs;
 use self::agent::AgentArgs;
 use self::agent::account::AccountArgs;
+use self::agent::release::AgentReleaseArgs;
 use self::apply::ApplyArgs;
 use self::bootstrap::BootstrapArgs;
 use self::build::BuildArgs;
 use self::completions::CompletionsArgs;
 use self::confirm_removal::ConfirmRemovalArgs;
 use self::connect::ConnectClusterArgs;
+use self::convert::ConvertArgs;
 use self::crds::CrdsArgs;
 use self::debug::DebugArgs;
 use self::docs::DocsArgs;
@@ -140,10 +143,14 @@ pub enum Command {
     Resume(TargetsArgs),
     /// Connect a cluster that has Flux: create its Target, install the agent, and wait for its report
     Connect(Box<ConnectClusterArgs>),
+    /// Write the Releases for what Flux or Argo CD runs on clusters, and print the steps that move it in
+    Convert(ConvertArgs),
     /// Print the Flux objects that install the Releases of a Target on its cluster
     Bootstrap(BootstrapArgs),
     /// Create a ServiceAccount on the management cluster for a Target's agent, and print a kubeconfig for it
     AgentAccount(AccountArgs),
+    /// Write and print a Release that upgrades the agents of all clusters in stages
+    AgentRelease(AgentReleaseArgs),
     /// Watch Flux on a target cluster, and keep its TargetReport up to date
     Agent(AgentArgs),
     /// Print what runs on a target cluster, as a TargetReport for kubectl apply
@@ -183,7 +190,11 @@ pub fn parse(commit: Option<&str>) -> Cli {
     let name = program_name();
     let version: &'static str = help::version(env!("CARGO_PKG_VERSION"), commit).leak();
     let matches = help::grouped(Cli::command()).bin_name(name).version(version).get_matches();
-    Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
+    let mut cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    if let Command::Agent(args) = &mut cli.command {
+        args.version = Some(version);
+    }
+    cli
 }
 
 /// Runs the command of `cli`; prints an error to standard error.
@@ -224,12 +235,14 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Connect(args) => {
             return checked(args.target.reference().map(drop), || connect::run(&args));
         }
+        Command::Convert(args) => convert::run(&args),
         Command::Bootstrap(args) => {
             return checked(args.target.reference().map(drop), || bootstrap::run(&args));
         }
         Command::AgentAccount(args) => {
             return checked(args.target.reference().map(drop), || agent::account::run(&args));
         }
+        Command::AgentRelease(args) => agent::release::run(&args),
         Command::Agent(args) => return checked(args.target.full_name().map(drop), || agent::run(&args)),
         Command::Report(args) => return checked(args.target.full_name().map(drop), || report::run(&args)),
         Command::Export(args) => return checked(args.target.reference().map(drop), || export::run(&args)),

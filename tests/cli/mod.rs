@@ -1,7 +1,9 @@
 //! The program as users start it.
 
 mod browser;
+mod chat;
 mod connections;
+mod convert;
 mod data_dir;
 mod debug;
 mod fleet;

@@ -1,0 +1,195 @@
+//! One application on one cluster, and all that is found out about it.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+use std::rc::Rc;
+
+use serde_json::{Value, json};
+
+use crate::Options;
+use crate::input::{ARGO, Cluster, HELM, KUSTOMIZE, Object};
+use crate::json::items;
+use crate::overlay::Overlay;
+use crate::scan::{Entry, Scan};
+
+/// The kinds that install something.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    HelmRelease,
+    Application,
+    Kustomization,
+    ApplicationSet,
+}
+
+impl Kind {
+    pub fn of(group: &str, kind: &str) -> Option<Self> {
+        match (group, kind) {
+            (HELM, "HelmRelease") => Some(Self::HelmRelease),
+            (KUSTOMIZE, "Kustomization") => Some(Self::Kustomization),
+            (ARGO, "Application") => Some(Self::Application),
+            (ARGO, "ApplicationSet") => Some(Self::ApplicationSet),
+            _ => None,
+        }
+    }
+}
+
+/// What becomes of an application.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Fate {
+    /// A Release takes its place.
+    Moves,
+    /// It stays with its tool, and gets a draft of a Release.
+    SetAside,
+    /// It only creates others, all of which go. So it goes, too.
+    Retires,
+    /// It only creates others or their sources, and stays.
+    Creates,
+    /// It installs Flux.
+    IsFlux,
+    /// It belongs to a Release already.
+    IsOurs,
+}
+
+impl Fate {
+    /// Returns whether the old object is deleted.
+    pub fn goes(self) -> bool {
+        matches!(self, Self::Moves | Self::Retires)
+    }
+}
+
+/// Where the objects of an application come from.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) enum Content {
+    /// `spec.chart` for a published chart.
+    Published(Value),
+    /// The folder of a chart.
+    Chart(PathBuf),
+    /// A folder of manifests or a kustomization, which `build` reads as the old tool does.
+    Manifests(PathBuf),
+    /// A kustomization that has to be written.
+    Overlay(Overlay),
+}
+
+/// The object that tells which commit the old tool has fetched.
+pub(crate) struct Fetched<'a> {
+    pub object: &'a Object,
+    /// The path of the field that ends with the commit.
+    pub field: &'static str,
+    /// What that field has before the commit.
+    pub prefix: String,
+    /// The commit that it has now, or empty.
+    pub commit: String,
+    /// The checkout.
+    pub root: PathBuf,
+}
+
+pub(crate) struct Application<'a> {
+    /// The cluster that has `object`.
+    pub home: &'a Cluster,
+    pub object: &'a Object,
+    pub kind: Kind,
+    /// What names the cluster that runs it: a context, or a destination of Argo CD.
+    pub destination: String,
+    pub target: String,
+    /// Its unique name.
+    pub name: String,
+    pub fate: Fate,
+    pub content: Option<Content>,
+    /// The fields of its Release that all Targets share.
+    pub spec: Value,
+    pub values: Value,
+    pub values_files: Vec<PathBuf>,
+    /// The spec of the Registry for its chart.
+    pub registry: Option<Value>,
+    /// What its folder contains.
+    pub scan: Option<Rc<Scan>>,
+    /// Its objects, as its status or else its folder lists them.
+    pub entries: Rc<[Entry]>,
+    pub fetched: Option<Fetched<'a>>,
+    /// Why it cannot move as it is, each with what to do.
+    pub obstacles: BTreeSet<String>,
+    /// What is different once it has moved.
+    pub notes: BTreeSet<String>,
+    /// Why its checkouts may differ from what runs. This changes with each commit, so no file has it.
+    pub doubts: BTreeSet<String>,
+    /// Whether its chart gets another version.
+    pub may_restart: bool,
+    /// Indexes of the applications that create it, and that it creates.
+    pub parents: BTreeSet<usize>,
+    pub children: BTreeSet<usize>,
+}
+
+impl<'a> Application<'a> {
+    pub fn new(home: &'a Cluster, object: &'a Object, kind: Kind, options: &Options) -> Self {
+        Self {
+            home,
+            object,
+            kind,
+            destination: home.name.clone(),
+            target: options.target(&home.name),
+            name: String::new(),
+            fate: Fate::Moves,
+            content: None,
+            spec: json!({ "helm": {} }),
+            values: json!({}),
+            values_files: Vec::new(),
+            registry: None,
+            scan: None,
+            entries: Rc::new([]),
+            fetched: None,
+            obstacles: BTreeSet::new(),
+            notes: BTreeSet::new(),
+            doubts: BTreeSet::new(),
+            may_restart: false,
+            parents: BTreeSet::new(),
+            children: BTreeSet::new(),
+        }
+    }
+
+    /// Returns whether `entries` come from the status. Those from files lack what kustomize or Helm adds.
+    pub fn has_inventory(&self) -> bool {
+        self.scan.as_ref().is_none_or(|it| !Rc::ptr_eq(&it.entries, &self.entries))
+    }
+
+    pub fn set_aside(&mut self, why: impl Into<String>) {
+        self.obstacles.insert(why.into());
+    }
+
+    pub fn note(&mut self, what: impl Into<String>) {
+        self.notes.insert(what.into());
+    }
+
+    /// Returns the value, or sets the application aside for the error.
+    pub fn or_aside<T>(&mut self, result: Result<T, String>) -> Option<T> {
+        result.map_err(|why| self.set_aside(why)).ok()
+    }
+
+    /// Sets a field of `spec.helm`, unless `value` is null, false or empty.
+    pub fn helm(&mut self, key: &str, value: impl Into<Value>) {
+        crate::json::put(&mut self.spec["helm"], key, value);
+    }
+
+    /// Translates what HelmReleases and Kustomizations have in common.
+    pub fn translate_flux_settings(&mut self) {
+        let spec = &self.object.spec;
+        self.helm("healthCheckExprs", spec["healthCheckExprs"].clone());
+        if let Some(account) = spec["serviceAccountName"].as_str().filter(|it| !it.is_empty()) {
+            self.helm("serviceAccountName", account);
+            self.needs_in_flux_namespace(&format!("the ServiceAccount {account}"));
+        }
+        let is_failing = |it: &Value| it["type"] == "Ready" && it["status"] == "False";
+        if items(&self.object.status["conditions"]).iter().any(is_failing) {
+            self.note("It is not ready, so the cluster may run something older than its spec, which the Release follows");
+        }
+    }
+
+    /// Sets the application aside unless `what`, which lies beside its object, is where a Release looks for it.
+    pub fn needs_in_flux_namespace(&mut self, what: &str) {
+        let (own, flux) = (&self.object.namespace, self.home.flux_namespace());
+        if own != flux {
+            self.set_aside(format!(
+                "A Release looks for {what} in the namespace {flux}, and not in {own}. Create it there"
+            ));
+        }
+    }
+}

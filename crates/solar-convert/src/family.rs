@@ -1,0 +1,247 @@
+//! Finds out which application creates which, and decides what becomes of each.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use crate::application::{Application, Fate, Kind};
+use crate::input::{HELM, KUSTOMIZE};
+use crate::json::{is_set, items, text, text_or};
+use crate::scan::{Entry, Sign};
+
+/// The indexes of the applications on one cluster, by kind and name.
+type Index<'a> = BTreeMap<(&'a str, Kind), BTreeMap<&'a str, Vec<usize>>>;
+
+/// Fills in `parents` and `children`.
+pub(crate) fn link(all: &mut [Application<'_>]) {
+    let mut index = Index::new();
+    for (at, it) in all.iter().enumerate() {
+        let (home, object) = (it.home, it.object);
+        index.entry((&home.name, it.kind)).or_default().entry(&object.name).or_default().push(at);
+    }
+    for at in 0..all.len() {
+        for (kind, namespace, name) in named_parents(&all[at]) {
+            match find(all, &index, &all[at].home.name, kind, &namespace, &name)[..] {
+                [parent] => add_link(all, parent, at),
+                _ => all[at].note(format!(
+                    "The {kind:?} {name} has created it, but is not among the objects. If it still exists, stop it first"
+                )),
+            }
+        }
+    }
+    for at in 0..all.len() {
+        let entries = std::rc::Rc::clone(&all[at].entries);
+        for (kind, entry) in entries.iter().filter_map(|it| Some((it.installer()?, it))) {
+            let parent = &all[at];
+            let namespace = if parent.has_inventory() {
+                &entry.namespace
+            } else {
+                text_or(&parent.object.spec["targetNamespace"], &entry.namespace)
+            };
+            let mut children = find(all, &index, &parent.destination, kind, namespace, &entry.name);
+            if entry.name.is_empty() {
+                // A template only tells the kind. So it may have created each one that has no known parent.
+                children.retain(|it| all[*it].parents.is_empty() && !ancestors(all, at).contains(it));
+            } else if children.is_empty() {
+                all[at].set_aside(format!(
+                    "It creates the {kind:?} {}, which is not among the objects. Add it",
+                    entry.name
+                ));
+            }
+            for child in children {
+                add_link(all, at, child);
+            }
+        }
+    }
+}
+
+fn add_link(all: &mut [Application<'_>], parent: usize, child: usize) {
+    if parent != child {
+        all[parent].children.insert(child);
+        all[child].parents.insert(parent);
+    }
+}
+
+/// Returns the applications of `kind` on `cluster`. An empty namespace or name matches all.
+fn find(
+    all: &[Application<'_>],
+    index: &Index<'_>,
+    cluster: &str,
+    kind: Kind,
+    namespace: &str,
+    name: &str,
+) -> Vec<usize> {
+    let Some(names) = index.get(&(cluster, kind)) else { return Vec::new() };
+    let mut found: Vec<_> = if name.is_empty() {
+        names.values().flatten().copied().collect()
+    } else {
+        names.get(name).cloned().unwrap_or_default()
+    };
+    found.retain(|it| namespace.is_empty() || all[*it].object.namespace == namespace);
+    found
+}
+
+/// Returns the kind, the namespace and the name of each creator that the metadata of `child` names.
+fn named_parents(child: &Application<'_>) -> Vec<(Kind, String, String)> {
+    let object = child.object;
+    let mut found = Vec::new();
+    for (kind, group) in [(Kind::Kustomization, KUSTOMIZE), (Kind::HelmRelease, HELM)] {
+        let [namespace, name] = ["namespace", "name"].map(|it| object.label(&format!("{group}/{it}")));
+        found.push((kind, namespace, name));
+    }
+    let tracked = text(&object.metadata["annotations"]["argocd.argoproj.io/tracking-id"])
+        .split(':')
+        .next()
+        .unwrap_or_default();
+    let (namespace, name) = tracked.split_once('_').unwrap_or(("", tracked));
+    found.push((Kind::Application, namespace, name));
+    let owners =
+        items(&object.metadata["ownerReferences"]).iter().filter(|it| it["kind"] == "ApplicationSet");
+    found.extend(owners.map(|it| (Kind::ApplicationSet, &*object.namespace, text(&it["name"]))));
+    found
+        .into_iter()
+        .filter(|it| !it.2.is_empty())
+        .map(|it| (it.0, it.1.to_owned(), it.2.to_owned()))
+        .collect()
+}
+
+/// Returns all that create the application `at`, directly or not.
+pub(crate) fn ancestors(all: &[Application<'_>], at: usize) -> BTreeSet<usize> {
+    reach(at, |it| all[it].parents.iter().copied().collect())
+}
+
+/// Returns all that `next` leads to from `start`, without `start`.
+pub(crate) fn reach(start: usize, next: impl Fn(usize) -> Vec<usize>) -> BTreeSet<usize> {
+    let (mut found, mut open) = (BTreeSet::new(), vec![start]);
+    while let Some(at) = open.pop() {
+        open.extend(next(at).into_iter().filter(|it| *it != start && found.insert(*it)));
+    }
+    found
+}
+
+/// Sets each `fate`. An application only goes if all that it creates goes.
+pub(crate) fn decide(all: &mut [Application<'_>], accepted: &BTreeSet<String>) {
+    set_aside_for_shared_objects(all);
+    for at in 0..all.len() {
+        if ancestors(all, at).iter().any(|it| all[*it].fate == Fate::IsOurs) {
+            all[at].fate = Fate::IsOurs;
+        }
+        let may_hold_secrets = all[at].parents.iter().any(|it| may_insert_secrets(&all[*it], &all[at]));
+        let application = &mut all[at];
+        if application.fate != Fate::Moves {
+            continue;
+        }
+        if let Some(owner) = other_creator(application) {
+            application.set_aside(format!(
+                "A {owner} creates it, and would do so again. Remove it there, without pruning it"
+            ));
+        }
+        if may_hold_secrets {
+            withhold(application);
+        }
+        if application.content.is_some() && accepted.contains(&application.name) {
+            let obstacles = std::mem::take(&mut application.obstacles);
+            application.notes.extend(obstacles.into_iter().map(|it| format!("Accepted: {it}")));
+        }
+        application.fate = own_fate(application);
+    }
+    while let Some(at) =
+        all.iter().position(|it| it.fate.goes() && it.children.iter().any(|it| !all[*it].fate.goes()))
+    {
+        let staying =
+            all[at].children.iter().find(|it| !all[**it].fate.goes()).map(|it| all[*it].object.title());
+        all[at]
+            .set_aside(format!("It creates {}, which stays. Move that first", staying.unwrap_or_default()));
+        all[at].fate = if all[at].fate == Fate::Moves { Fate::SetAside } else { Fate::Creates };
+    }
+}
+
+/// Two owners would take an object from each other, and one could delete it. Helm never deletes Namespaces and CRDs here.
+fn set_aside_for_shared_objects(all: &mut [Application<'_>]) {
+    let (mut owners, mut found) = (BTreeMap::new(), Vec::new());
+    for (at, application) in
+        all.iter().enumerate().filter(|it| it.1.has_inventory() && it.1.fate != Fate::IsOurs)
+    {
+        let is_safe =
+            |it: &Entry| it.is_plumbing() || ["Namespace", "CustomResourceDefinition"].contains(&&*it.kind);
+        for entry in application.entries.iter().filter(|it| !is_safe(it)) {
+            let first = *owners.entry((&application.target, entry)).or_insert(at);
+            for (one, other) in [(first, at), (at, first)].into_iter().filter(|_| first != at) {
+                found.push((
+                    one,
+                    format!(
+                        "{} also applies its {} {}. Remove it from one of them",
+                        all[other].object.title(),
+                        entry.kind,
+                        entry.name
+                    ),
+                ));
+            }
+        }
+    }
+    for (at, why) in found {
+        all[at].set_aside(why);
+    }
+}
+
+/// Returns the fate of an application whose children all go.
+fn own_fate(application: &mut Application<'_>) -> Fate {
+    let entries = &application.entries;
+    let installers = entries.iter().filter(|it| it.installer().is_some()).count();
+    let is_known =
+        application.has_inventory() || application.scan.as_ref().is_some_and(|it| !it.has(Sign::Incomplete));
+    let only_creates = application.kind == Kind::ApplicationSet
+        || entries.iter().all(Entry::is_plumbing) && !entries.is_empty() && is_known;
+    if only_creates {
+        let is_complete = application.children.len() >= installers.max(1);
+        return if is_complete && !application.parents.is_empty() { Fate::Retires } else { Fate::Creates };
+    }
+    // Only the overlay of a Kustomization leaves them out.
+    if !application.children.is_empty() && (application.kind != Kind::Kustomization || installers == 0) {
+        application.set_aside("It creates applications beside other objects, and would deliver them a second time. Remove them from it first");
+    }
+    if application.obstacles.is_empty() && application.content.is_some() {
+        Fate::Moves
+    } else {
+        Fate::SetAside
+    }
+}
+
+/// Returns the kind of another controller's object that creates `application`.
+fn other_creator(application: &Application<'_>) -> Option<String> {
+    let object = application.object;
+    let owner = items(&object.metadata["ownerReferences"]).iter().find(|it| it["kind"] != "ApplicationSet");
+    let set = object.has_key("resourceset.fluxcd.controlplane.io/").then_some("ResourceSet");
+    owner.map(|it| text(&it["kind"])).or(set).map(str::to_owned)
+}
+
+/// Returns whether `parent` may have put decrypted text, or variables from a Secret, into the spec of `child`.
+fn may_insert_secrets(parent: &Application<'_>, child: &Application<'_>) -> bool {
+    let spec = &parent.object.spec;
+    let substitutes = items(&spec["postBuild"]["substituteFrom"]).iter().any(|it| it["kind"] == "Secret");
+    let decrypts = is_set(&spec["decryption"]);
+    if !substitutes && !decrypts {
+        return false;
+    }
+    let Some(scan) = &parent.scan else { return true };
+    let key = [child.object.kind.clone(), child.object.name.clone()];
+    // kustomize may have renamed it. Then each object of its kind could be the one.
+    let is_found = scan.entries.iter().any(|it| [&it.kind, &it.name] == [&key[0], &key[1]]);
+    let is_among =
+        |all: &BTreeSet<[String; 2]>| all.contains(&key) || !is_found && all.iter().any(|it| it[0] == key[0]);
+    let is_patched = scan.has(Sign::LooseVariable) || spec["patches"].to_string().contains("${");
+    decrypts && is_among(&scan.encrypted)
+        || substitutes
+            && (is_among(&scan.substituted) || is_patched || !is_found && scan.has(Sign::Incomplete))
+}
+
+/// Keeps all free text of an application out of its file.
+fn withhold(application: &mut Application<'_>) {
+    application.values = json!({});
+    application.content = None;
+    application.spec["helm"].as_object_mut().and_then(|it| it.remove("patches"));
+    application.set_aside(
+        "Its parent may have put passwords into its spec, so its chart, values and patches are not written. Copy them from git, \
+         and take the passwords from `valuesFrom`",
+    );
+}

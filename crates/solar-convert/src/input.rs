@@ -1,0 +1,163 @@
+//! The objects of one cluster.
+
+use std::collections::BTreeMap;
+
+use serde_json::Value;
+
+use crate::json::{group, items, text, text_or};
+
+pub(crate) const HELM: &str = "helm.toolkit.fluxcd.io";
+pub(crate) const KUSTOMIZE: &str = "kustomize.toolkit.fluxcd.io";
+pub(crate) const SOURCE: &str = "source.toolkit.fluxcd.io";
+pub(crate) const GENERATORS: &str = "source.extensions.fluxcd.io";
+pub(crate) const ARGO: &str = "argoproj.io";
+
+/// The API group, the kind and the resource of all that is read, in any version. Secrets are not among them.
+pub const KINDS: [(&str, &str, &str); 12] = [
+    (HELM, "HelmRelease", "helmreleases"),
+    (KUSTOMIZE, "Kustomization", "kustomizations"),
+    (SOURCE, "GitRepository", "gitrepositories"),
+    (SOURCE, "OCIRepository", "ocirepositories"),
+    (SOURCE, "HelmRepository", "helmrepositories"),
+    (SOURCE, "HelmChart", "helmcharts"),
+    (SOURCE, "Bucket", "buckets"),
+    (GENERATORS, "ArtifactGenerator", "artifactgenerators"),
+    ("image.toolkit.fluxcd.io", "ImageUpdateAutomation", "imageupdateautomations"),
+    ("notification.toolkit.fluxcd.io", "Alert", "alerts"),
+    (ARGO, "Application", "applications"),
+    (ARGO, "ApplicationSet", "applicationsets"),
+];
+
+#[derive(Debug)]
+pub(crate) struct Object {
+    pub group: String,
+    pub kind: String,
+    pub namespace: String,
+    pub name: String,
+    pub metadata: Value,
+    pub spec: Value,
+    pub status: Value,
+}
+
+impl Object {
+    pub fn title(&self) -> String {
+        format!("{} {}/{}", self.kind, self.namespace, self.name)
+    }
+
+    /// Returns the name of its resource for kubectl.
+    pub fn resource(&self) -> String {
+        let resource = KINDS.iter().find(|it| it.1 == self.kind).map_or("", |it| it.2);
+        format!("{resource}.{}", self.group)
+    }
+
+    pub fn label(&self, key: &str) -> &str {
+        text(&self.metadata["labels"][key])
+    }
+
+    /// Returns whether the key of a label or an annotation starts with `prefix`.
+    pub fn has_key(&self, prefix: &str) -> bool {
+        let maps = ["labels", "annotations"].into_iter().filter_map(|it| self.metadata[it].as_object());
+        maps.flatten().any(|(key, _)| key.starts_with(prefix))
+    }
+}
+
+/// The objects of Flux and Argo CD on one cluster.
+#[derive(Debug)]
+pub struct Cluster {
+    /// The context of kubectl that reaches it.
+    pub(crate) name: String,
+    /// By kind, namespace and name.
+    objects: BTreeMap<[String; 3], Object>,
+}
+
+impl Cluster {
+    /// Returns a cluster without objects. `name` is its context of kubectl.
+    pub fn new(name: &str) -> Self {
+        Self { name: name.to_owned(), objects: BTreeMap::new() }
+    }
+
+    /// Adds the saved output of `kubectl get -o yaml` or `-o json`, or a stream of manifests.
+    ///
+    /// # Errors
+    /// If the text may be incomplete. The message quotes nothing of it.
+    pub fn add_file(&mut self, content: &str) -> Result<(), String> {
+        let cut_off = |sign: &str| format!("{sign}, so it may be cut off: save it again");
+        let documents = solar_build::input::documents(content)
+            .map_err(|error| cut_off(&format!("line {} is neither YAML nor JSON", error.line)))?;
+        if documents.iter().all(Value::is_null) {
+            return Err(cut_off("it is empty"));
+        }
+        if !content.ends_with(['\n', '}']) {
+            return Err(cut_off("its last line has no end"));
+        }
+        for mut document in documents.into_iter().filter(|it| !it.is_null()) {
+            // kubectl prints the kind of a list after its items.
+            let is_list = text(&document["kind"]).ends_with("List");
+            match document.get_mut("items").map(Value::take) {
+                Some(Value::Array(items)) if is_list => items.into_iter().try_for_each(|it| self.add(it))?,
+                Some(_) => return Err(cut_off("a list lacks its kind")),
+                None => self.add(document)?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds one object. One of another kind than [`KINDS`] is dropped.
+    ///
+    /// # Errors
+    /// If it is incomplete, if it is there already, or if its name could not be passed to kubectl.
+    pub fn add(&mut self, mut object: Value) -> Result<(), String> {
+        let (group, kind) = (group(&object).to_owned(), text(&object["kind"]).to_owned());
+        let name = text(&object["metadata"]["name"]).to_owned();
+        if kind.is_empty() || name.is_empty() || text(&object["apiVersion"]).is_empty() {
+            return Err("an object lacks its apiVersion, its kind or its name".to_owned());
+        }
+        if !KINDS.iter().any(|it| (it.0, it.1) == (&*group, &*kind)) {
+            return Ok(());
+        }
+        let namespace = text_or(&object["metadata"]["namespace"], "default").to_owned();
+        if [&name, &namespace].iter().any(|it| it.starts_with('-') || it.contains(char::is_control)) {
+            return Err(format!("no {kind} can be named {namespace:?}/{name:?}"));
+        }
+        let [mut metadata, spec, status] = ["metadata", "spec", "status"].map(|it| object[it].take());
+        if !spec.is_object() {
+            return Err(format!("{kind} {namespace}/{name} has no spec"));
+        }
+        // They are most of an object.
+        metadata["managedFields"].take();
+        let key = [kind.clone(), namespace.clone(), name.clone()];
+        match self.objects.insert(key, Object { group, kind, namespace, name, metadata, spec, status }) {
+            Some(twin) => {
+                Err(format!("{} is there twice: give each cluster a file of its own", twin.title()))
+            }
+            None => Ok(()),
+        }
+    }
+
+    pub(crate) fn objects(&self) -> impl Iterator<Item = &Object> {
+        self.objects.values()
+    }
+
+    pub(crate) fn get(&self, kind: &str, namespace: &str, name: &str) -> Option<&Object> {
+        self.objects.get(&[kind, namespace, name].map(str::to_owned))
+    }
+
+    /// Returns the generator of the ExternalArtifact `name`, and its entry for it.
+    pub(crate) fn generator(&self, namespace: &str, name: &str) -> Option<(&Object, &Value)> {
+        let mut generators = self.objects().filter(|it| it.group == GENERATORS && it.namespace == namespace);
+        generators
+            .find_map(|it| Some((it, items(&it.spec["artifacts"]).iter().find(|it| it["name"] == name)?)))
+    }
+
+    /// Returns the namespace in which `connect` has put its objects, or will by default.
+    pub(crate) fn flux_namespace(&self) -> &str {
+        self.objects().find(|it| is_bootstrap(it)).map_or("flux-system", |it| &it.namespace)
+    }
+}
+
+/// Returns whether `object` is the HelmRelease that `connect` creates.
+pub(crate) fn is_bootstrap(object: &Object) -> bool {
+    object.name == "bootstrap"
+        && object.spec["releaseName"] == "bootstrap"
+        && object.spec["chartRef"]["name"] == "bootstrap"
+}

@@ -1,0 +1,42 @@
+//! Reads JSON whose shape is not certain.
+
+use serde_json::Value;
+
+/// Returns the text of `value`, or an empty one.
+pub(crate) fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns the text of `value`, or `default` if there is none.
+pub(crate) fn text_or<'a>(value: &'a Value, default: &'a str) -> &'a str {
+    value.as_str().filter(|it| !it.is_empty()).unwrap_or(default)
+}
+
+/// Returns the items of a list, or none.
+pub(crate) fn items(value: &Value) -> &[Value] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Returns whether `value` is more than null, false or empty.
+pub(crate) fn is_set(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => false,
+        Value::String(text) => !text.is_empty(),
+        Value::Array(items) => !items.is_empty(),
+        Value::Object(fields) => !fields.is_empty(),
+        _ => true,
+    }
+}
+
+/// Sets the field `key` of `object`, unless `value` is null, false or empty.
+pub(crate) fn put(object: &mut Value, key: &str, value: impl Into<Value>) {
+    let value = value.into();
+    if is_set(&value) {
+        object[key] = value;
+    }
+}
+
+/// Returns the API group of a manifest.
+pub(crate) fn group(manifest: &Value) -> &str {
+    text(&manifest["apiVersion"]).split_once('/').map_or("", |it| it.0)
+}

@@ -1,0 +1,134 @@
+//! Translates a Kustomization of Flux.
+
+use std::rc::Rc;
+
+use serde_json::{Value, json};
+
+use crate::application::{Application, Content, Fate, Kind};
+use crate::checkout::Checkouts;
+use crate::helm_release::inventory;
+use crate::input::SOURCE;
+use crate::json::{is_set, put, text, text_or};
+use crate::scan::{Entry, Reader, Sign};
+use crate::{fields, overlay, sources};
+
+pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
+    let object = application.object;
+    let spec = &object.spec;
+    fields::check(application, fields::KUSTOMIZATION, spec, "");
+    application.translate_flux_settings();
+    application.entries = inventory(object).into();
+    settings(application);
+    content(application, checkouts);
+    let is_flux = |it: &Entry| {
+        it.kind == "Deployment"
+            && ["source-controller", "kustomize-controller", "helm-controller"].contains(&&*it.name)
+            || it.installer() == Some(Kind::Kustomization)
+                && it.name == object.name
+                && it.namespace == object.namespace
+    };
+    if application.entries.iter().any(is_flux) || object.has_key("fluxcd.controlplane.io/name") {
+        application.fate = Fate::IsFlux;
+    }
+}
+
+fn settings(application: &mut Application<'_>) {
+    let object = application.object;
+    let spec = &object.spec;
+    // Without the field, each object names its namespace. Then this one only gets the record of Helm.
+    let namespace = text_or(&spec["targetNamespace"], &object.namespace);
+    application.spec["targetNamespace"] = json!(namespace);
+    application.helm("storageNamespace", namespace);
+    application.helm("takeOwnership", true);
+    let mut drift = json!({ "mode": "enabled" });
+    put(&mut drift, "ignore", spec["ignore"].clone());
+    application.helm("driftDetection", drift);
+    if spec["prune"] != true {
+        application.helm("keep", ["*"]);
+    }
+    if waits(spec) {
+        application.helm("timeout", spec["timeout"].clone());
+    }
+    let variables = &spec["postBuild"]["substitute"];
+    let substitutes = is_set(variables)
+        || is_set(&spec["postBuild"]["substituteFrom"])
+        || spec["postBuild"]["substituteStrategy"] == "Always";
+    application.spec["chart"]["variableSyntax"] = json!(if substitutes { "Flux" } else { "Plain" });
+    put(&mut application.values, "variables", variables.clone());
+    if is_set(&spec["decryption"]) {
+        let mut decryption = json!({});
+        put(&mut decryption, "secretRef", spec["decryption"]["secretRef"].clone());
+        let is_needed =
+            application.entries.is_empty() || application.entries.iter().any(|it| it.kind == "Secret");
+        if is_needed && let Some(name) = decryption["secretRef"]["name"].as_str() {
+            application.needs_in_flux_namespace(&format!("the Secret {name} with the keys"));
+        }
+        application.spec["decryption"] = decryption;
+    }
+}
+
+/// Returns whether a Kustomization is only ready when what it creates is ready.
+pub(crate) fn waits(spec: &Value) -> bool {
+    spec["wait"] == true || is_set(&spec["healthChecks"])
+}
+
+fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
+    let object = application.object;
+    let spec = &object.spec;
+    let Some(root) = sources::root(application, checkouts, &object.namespace, &spec["sourceRef"]) else {
+        return;
+    };
+    let Some(folder) = application.or_aside(checkouts.folder(&root, text(&spec["path"]))) else { return };
+    let components = overlay::components(application, checkouts, (&root, &folder), spec);
+    let scan = checkouts.scan(&root, &folder, Reader::Flux, &components);
+    if application.entries.is_empty() {
+        application.entries = Rc::clone(&scan.entries);
+    }
+    let mut added = json!({});
+    put(&mut added, "namespace", spec["targetNamespace"].clone());
+    for key in ["namePrefix", "nameSuffix", "images", "buildMetadata"] {
+        put(&mut added, key, spec[key].clone());
+    }
+    let removed = removed_kinds(application);
+    let mut patches = overlay::flux_patches(spec);
+    patches.retain(|it| !removed.iter().any(|(_, kind)| it["target"]["kind"] == **kind));
+    patches.extend(overlay::metadata_patch(&spec["commonMetadata"]));
+    for (group, kind) in &removed {
+        let patch = format!("$patch: delete\napiVersion: {group}/v1\nkind: {kind}\nmetadata:\n  name: any\n");
+        patches.push(json!({ "patch": patch, "target": { "group": group, "kind": kind } }));
+    }
+    put(&mut added, "patches", patches);
+    if !removed.is_empty() {
+        application.note("Its overlay leaves out the applications that it has created, and the sources of their charts. Those sources stay on the cluster");
+    }
+    overlay::set_content(application, &folder, &scan, added, components);
+    if scan.kustomization.is_null() {
+        let is_listed = matches!(application.content, Some(Content::Overlay(_)));
+        if sources::has_ignore_rules(application, &spec["sourceRef"])
+            || is_listed && scan.has(Sign::SourceIgnore)
+        {
+            application.set_aside("Its source ignores files, which may be in this folder. Add a kustomization that lists the others");
+        } else if scan.has(Sign::SourceIgnore) {
+            application.spec["chart"]["ignoreFiles"] = json!([".sourceignore"]);
+        }
+    }
+    if scan.has(Sign::HelmHook) {
+        application.set_aside("An object with the annotation helm.sh/hook would become a hook, which Helm deletes and creates again. Remove the annotation");
+    }
+    application.scan = Some(scan);
+}
+
+/// Returns the groups and kinds that the Release must not deliver, because other Releases take their place.
+fn removed_kinds(application: &Application<'_>) -> Vec<(String, String)> {
+    if !application.entries.iter().any(|it| it.installer().is_some()) {
+        return Vec::new();
+    }
+    let is_removed = |it: &&Entry| {
+        it.installer().is_some() || it.group == SOURCE && !["GitRepository", "Bucket"].contains(&&*it.kind)
+    };
+    let mut kinds: Vec<_> =
+        application.entries.iter().filter(is_removed).map(|it| (it.group.clone(), it.kind.clone())).collect();
+    kinds.sort();
+    kinds.dedup();
+    kinds
+}

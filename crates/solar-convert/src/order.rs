@@ -1,0 +1,66 @@
+//! Translates `dependsOn`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use crate::application::{Application, Fate, Kind};
+use crate::family::{ancestors, reach};
+use crate::json::{items, put, text, text_or};
+use crate::kustomization::waits;
+
+/// The most entries of `spec.dependsOn`.
+const MAX_DEPENDENCIES: usize = 64;
+
+/// Returns, for each application, those that its `dependsOn` names.
+pub(crate) fn dependencies(all: &[Application<'_>]) -> Vec<Vec<usize>> {
+    let index: BTreeMap<_, _> = all
+        .iter()
+        .enumerate()
+        .map(|(at, it)| ((&*it.home.name, it.kind, &*it.object.namespace, &*it.object.name), at))
+        .collect();
+    let of = |it: &Application<'_>| {
+        let named = items(&it.object.spec["dependsOn"]).iter();
+        let keys = named.map(|other| {
+            (
+                &*it.home.name,
+                it.kind,
+                text_or(&other["namespace"], &it.object.namespace),
+                text(&other["name"]),
+            )
+        });
+        keys.filter_map(|key| index.get(&key).copied()).collect()
+    };
+    all.iter().map(of).collect()
+}
+
+/// Lets each Release wait for what its application, or one that creates it, has waited for.
+pub(crate) fn translate(all: &mut [Application<'_>]) {
+    let named = dependencies(all);
+    for at in 0..all.len() {
+        let above = ancestors(all, at);
+        // A Kustomization without a Release stands for what it has waited for.
+        let awaited = reach(at, |it| {
+            let mut next = Vec::new();
+            if it == at {
+                next.extend(above.iter().flat_map(|it| &named[*it]));
+            }
+            if it == at || all[it].fate != Fate::Moves {
+                next.extend(&named[it]);
+            }
+            if it != at && all[it].kind == Kind::Kustomization && waits(&all[it].object.spec) {
+                next.extend(&all[it].children);
+            }
+            next
+        });
+        let with = |fate: Fate| -> BTreeSet<_> {
+            awaited.iter().filter(|it| all[**it].fate == fate).map(|it| all[*it].name.clone()).collect()
+        };
+        let (names, lost) = (with(Fate::Moves), with(Fate::SetAside));
+        for name in lost.iter().chain(names.iter().skip(MAX_DEPENDENCIES)) {
+            all[at].note(format!("It no longer waits for {name}"));
+        }
+        let entries: Vec<_> = names.iter().take(MAX_DEPENDENCIES).map(|it| json!({ "name": it })).collect();
+        put(&mut all[at].spec, "dependsOn", entries);
+    }
+}

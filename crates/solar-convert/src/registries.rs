@@ -1,0 +1,65 @@
+//! Writes the Registries with their bindings, and the Targets for `plan`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+
+use crate::application::{Application, Content};
+use crate::json::text;
+use crate::output::{File, TARGETS, manifest};
+use crate::releases::selector;
+use crate::{LABEL, Options, names, sources};
+
+pub(crate) fn files(moving: &[&Application<'_>], options: &Options) -> Vec<File> {
+    let own = options.push.as_deref().map(sources::registry).unwrap_or_default();
+    let mut hosts = BTreeMap::<_, (Value, BTreeSet<&String>)>::new();
+    let mut comments = BTreeSet::from(["Remove each Registry whose host already has one.".to_owned()]);
+    for application in moving {
+        let Some(spec) = application.registry.as_ref().filter(|it| it["hostname"] != own["hostname"]) else {
+            continue;
+        };
+        let host = text(&spec["hostname"]);
+        let (merged, targets) = hosts.entry(host).or_insert_with(|| (json!({}), BTreeSet::new()));
+        for (key, value) in spec.as_object().into_iter().flatten() {
+            if merged.get(key).is_some_and(|it| it != value) {
+                comments
+                    .insert(format!("The sources on {host} differ in {key}. Choose one for all clusters."));
+            }
+            merged[key] = value.clone();
+        }
+        // The clusters pull a copy of a chart from a Helm repository.
+        if matches!(&application.content, Some(Content::Published(chart)) if chart["name"].is_null()) {
+            targets.insert(&application.target);
+        }
+    }
+    let (mut taken, mut documents, mut files) = (BTreeSet::new(), Vec::new(), Vec::new());
+    for (host, (spec, targets)) in hosts {
+        let name = names::take(&mut taken, &[host.to_owned()]);
+        documents.push(manifest("Registry", &name, options, spec));
+        if !targets.is_empty() {
+            let binding = json!({ "registryRef": { "name": name }, "targetSelector": selector(targets) });
+            documents.push(manifest("RegistryBinding", &name, options, binding));
+        }
+    }
+    if !documents.is_empty() {
+        files.push(File::new("registries.yaml".into(), &Vec::from_iter(comments), &documents));
+    }
+    files.extend((!moving.is_empty()).then(|| targets(moving, options)));
+    files
+}
+
+fn targets(moving: &[&Application<'_>], options: &Options) -> File {
+    let host = options
+        .push
+        .as_deref()
+        .map_or_else(|| json!("registry.example.com"), |it| sources::registry(it)["hostname"].take());
+    let registry = json!({ "hostname": host, "solarSecretRef": { "name": "charts" } });
+    let mut documents = vec![manifest("Registry", "charts", options, registry)];
+    for name in moving.iter().map(|it| &it.target).collect::<BTreeSet<_>>() {
+        let mut target =
+            manifest("Target", name, options, json!({ "renderRegistryRef": { "name": "charts" } }));
+        target["metadata"]["labels"] = json!({ LABEL: name });
+        documents.push(target);
+    }
+    File::new(TARGETS.into(), &["Stand-ins for `plan --targets`. Do not apply them.".to_owned()], &documents)
+}

@@ -1,0 +1,201 @@
+//! Merges the clusters of each application into as few Releases as possible.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use serde_json::{Value, json};
+
+use crate::application::{Application, Content};
+use crate::checkout::relative;
+use crate::json::{is_set, put};
+use crate::output::{ASIDE, File, manifest};
+use crate::{LABEL, Options, names, values};
+
+/// The most entries of `spec.overrides`. `build` may make one of each values file.
+const MAX_OVERRIDES: usize = 64;
+
+type Members<'a> = Vec<&'a Application<'a>>;
+
+/// Returns one file for each application with its overlays, and the number of Releases for those that move.
+pub(crate) fn files<'a>(
+    moving: &[&'a Application<'a>],
+    aside: &[&'a Application<'a>],
+    options: &Options,
+) -> (Vec<File>, usize) {
+    let mut taken: BTreeSet<_> = moving.iter().chain(aside).map(|it| it.name.clone()).collect();
+    let (mut files, mut named, mut count) = (Vec::new(), BTreeSet::new(), 0);
+    for (folder, applications) in [("releases", moving), (ASIDE, aside)] {
+        let mut by_name = BTreeMap::<_, Members<'_>>::new();
+        for application in applications {
+            by_name.entry(&application.name).or_default().push(application);
+        }
+        for (unique, mut members) in by_name {
+            members.sort_by_key(|it| &it.target);
+            let (mut documents, mut first) = (Vec::new(), None);
+            for group in groups(&members) {
+                let name = if named.insert(unique) {
+                    unique.clone()
+                } else {
+                    names::take(&mut taken, &[format!("{unique}-{}", group[0].target)])
+                };
+                documents.push(manifest(
+                    "Release",
+                    &name,
+                    options,
+                    spec(&group, Path::new(folder), &name, options, &mut files),
+                ));
+                first.get_or_insert(name);
+            }
+            count += if folder == ASIDE { 0 } else { documents.len() };
+            let path = Path::new(folder).join(format!("{}.yaml", first.unwrap_or_default()));
+            files.push(File::new(path, &comments(&members), &documents));
+        }
+    }
+    (files, count)
+}
+
+fn comments(members: &[&Application<'_>]) -> Vec<String> {
+    let origins: BTreeSet<_> = members.iter().map(|it| format!("From {}.", it.object.title())).collect();
+    let obstacles: BTreeSet<_> =
+        members.iter().flat_map(|it| &it.obstacles).map(|it| format!("TO DO: {it}.")).collect();
+    let notes: BTreeSet<_> = members.iter().flat_map(|it| &it.notes).map(|it| format!("{it}.")).collect();
+    origins.into_iter().chain(obstacles).chain(notes).collect()
+}
+
+/// Returns the members that can share a Release.
+fn groups<'a>(members: &[&'a Application<'a>]) -> Vec<Members<'a>> {
+    let has_crds = |it: &Application<'_>| it.entries.iter().any(|it| it.kind == "CustomResourceDefinition");
+    let mut groups: Vec<Members<'_>> = Vec::new();
+    for member in members.iter().copied() {
+        let fits = |group: &&mut Members<'a>| {
+            // All variants of a chart must have the same CRDs.
+            let is_variant = |it: &Application<'_>| is_manifests(it) && !has_crds(it);
+            let same_chart = group[0].content == member.content || is_variant(group[0]) && is_variant(member);
+            same_chart && group[0].spec == member.spec && has_room(group, member)
+        };
+        match groups.iter_mut().find(fits) {
+            Some(group) => group.push(member),
+            None => groups.push(vec![member]),
+        }
+    }
+    groups
+}
+
+fn is_manifests(application: &Application<'_>) -> bool {
+    matches!(application.content, Some(Content::Manifests(_) | Content::Overlay(_)))
+}
+
+/// Returns whether the overrides stay within their limit if `member` joins `group`.
+fn has_room<'a>(group: &[&'a Application<'a>], member: &'a Application<'a>) -> bool {
+    let weight = |it: &&Application<'_>| 1 + it.values_files.len();
+    let is_alike = |a: &Application<'_>, b: &Application<'_>| {
+        (&a.values, &a.values_files, &a.content) == (&b.values, &b.values_files, &b.content)
+    };
+    if group.iter().map(weight).sum::<usize>() + weight(&member) <= MAX_OVERRIDES
+        || group.iter().any(|it| is_alike(it, member))
+    {
+        return true;
+    }
+    let mut distinct = vec![member];
+    for other in group {
+        if !distinct.iter().any(|it| is_alike(it, other)) {
+            distinct.push(other);
+        }
+    }
+    distinct.iter().map(weight).sum::<usize>() <= MAX_OVERRIDES
+}
+
+pub(crate) fn selector<'a>(targets: impl IntoIterator<Item = &'a String>) -> Value {
+    match &Vec::from_iter(BTreeSet::from_iter(targets))[..] {
+        [only] => json!({ "matchLabels": { LABEL: only } }),
+        all => json!({ "matchExpressions": [{ "key": LABEL, "operator": "In", "values": all }] }),
+    }
+}
+
+/// Returns the spec of the Release `name`, whose file lies in `folder` of the output. Adds its overlays to `files`.
+fn spec(
+    group: &[&Application<'_>],
+    folder: &Path,
+    name: &str,
+    options: &Options,
+    files: &mut Vec<File>,
+) -> Value {
+    let (mut spec, here) = (group[0].spec.clone(), options.output.join(folder));
+    spec["uniqueName"] = json!(group[0].name);
+    spec["defaults"] = json!("Safe");
+    spec["deletionPolicy"] = json!("Keep");
+    spec["targetSelector"] = selector(group.iter().map(|it| &it.target));
+    if let Some(canary) =
+        options.canary.as_ref().filter(|canary| group.iter().any(|it| it.target == **canary))
+    {
+        spec["rollout"] = json!({ "stages": [{ "name": "canary", "targetSelector": selector([canary]) }] });
+    }
+    // Each variant is named after its first Target.
+    let first_with = |it: &Application<'_>| {
+        group.iter().find(|other| other.content == it.content).map_or("", |it| &*it.target)
+    };
+    let variants: Vec<_> = group.iter().map(|it| first_with(it)).collect();
+    let has_variants = variants.iter().any(|it| *it != variants[0]);
+    let mut folders = BTreeMap::new();
+    for (member, variant) in group.iter().zip(&variants).filter(|(it, variant)| it.target == **variant) {
+        match &member.content {
+            Some(Content::Published(chart)) => spec["chart"] = chart.clone(),
+            Some(Content::Chart(path) | Content::Manifests(path)) => {
+                folders.insert(*variant, path.clone());
+            }
+            Some(Content::Overlay(overlay)) => {
+                let path = if has_variants { folder.join(name).join(variant) } else { folder.join(name) };
+                let absolute = options.output.join(&path);
+                files.push(File::new(path.join("kustomization.yaml"), &[], &[overlay.document(&absolute)]));
+                folders.insert(*variant, absolute);
+            }
+            None => {}
+        }
+    }
+    if let Some(base) = folders
+        .values()
+        .next()
+        .and_then(|first| first.ancestors().find(|it| folders.values().all(|path| path.starts_with(it))))
+    {
+        spec["chart"]["url"] = json!(format!("file://{}", relative(&here, base)));
+        if has_variants {
+            spec["chart"]["variants"] =
+                folders.iter().map(|(name, path)| (*name, relative(base, path))).collect();
+        }
+    }
+    let mut own: Vec<_> = group.iter().map(|it| it.values.clone()).collect();
+    for (values, variant) in own.iter_mut().zip(variants).filter(|_| has_variants) {
+        values["variant"] = json!(variant);
+    }
+    add_values(&mut spec, group, &own, &here);
+    spec
+}
+
+/// Adds `own`, the values of each member, and their files. Paths start at `here`.
+fn add_values(spec: &mut Value, group: &[&Application<'_>], own: &[Value], here: &Path) {
+    let first = &group[0].values_files;
+    let common = (0..first.len())
+        .take_while(|at| group.iter().all(|it| it.values_files.get(*at) == first.get(*at)))
+        .count();
+    let paths = |files: &[PathBuf]| files.iter().map(|it| relative(here, it)).collect::<Vec<_>>();
+    // Values win over all files, so they cannot be shared below the files of an override.
+    let has_own_files = group.iter().any(|it| it.values_files.len() > common);
+    let shared = if has_own_files { json!({}) } else { values::shared(&own.iter().collect::<Vec<_>>()) };
+    let mut overrides: Vec<(Value, Vec<&String>)> = Vec::new();
+    for (member, values) in group.iter().zip(own) {
+        let mut entry = json!({});
+        put(&mut entry, "valuesFiles", paths(&member.values_files[common..]));
+        put(&mut entry, "values", values::rest(values, &shared));
+        match overrides.iter_mut().find(|it| it.0 == entry) {
+            Some((_, targets)) => targets.push(&member.target),
+            None => overrides.push((entry, vec![&member.target])),
+        }
+    }
+    let finish = |(mut entry, targets): (Value, Vec<&String>)| {
+        entry["targetSelector"] = selector(targets);
+        entry
+    };
+    put(spec, "valuesFiles", paths(&first[..common]));
+    put(spec, "values", shared);
+    put(spec, "overrides", overrides.into_iter().filter(|it| is_set(&it.0)).map(finish).collect::<Vec<_>>());
+}

@@ -1,0 +1,279 @@
+//! Looks through the files of a folder for what the live objects do not tell. It builds nothing, and fetches nothing.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use serde_json::Value;
+use solar_build::input::documents;
+
+use crate::Disk;
+use crate::application::Kind;
+use crate::checkout::inside;
+use crate::input::{ARGO, GENERATORS, SOURCE};
+use crate::json::{group, items, text};
+
+pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// How the old tool reads a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Reader {
+    Chart,
+    Flux,
+    Argo { recurses: bool },
+}
+
+/// One object that an application applies. What is not known is empty.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Entry {
+    pub group: String,
+    pub kind: String,
+    pub namespace: String,
+    pub name: String,
+}
+
+impl Entry {
+    pub fn new([group, kind, namespace, name]: [&str; 4]) -> Self {
+        Self { group: group.into(), kind: kind.into(), namespace: namespace.into(), name: name.into() }
+    }
+
+    pub fn installer(&self) -> Option<Kind> {
+        Kind::of(&self.group, &self.kind)
+    }
+
+    /// Returns whether only the old tool needs it.
+    pub fn is_plumbing(&self) -> bool {
+        self.installer().is_some()
+            || [SOURCE, GENERATORS].contains(&&*self.group)
+            || (&*self.group, &*self.kind) == (ARGO, "AppProject")
+    }
+}
+
+/// What a text in a folder hints at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Sign {
+    ArgoHook,
+    ArgoWave,
+    HelmHook,
+    Lookup,
+    OwnVersion,
+    /// A file that Argo CD evaluates, or that changes the settings of its Application.
+    ArgoProgram,
+    /// `build` would read other files of this plain folder than the old tool.
+    OtherFiles,
+    SourceIgnore,
+    /// An object has `generateName` instead of a name.
+    Nameless,
+    /// A part could not be read, such as a remote base.
+    Incomplete,
+    /// A kustomization itself has a variable, for example in a patch.
+    LooseVariable,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Scan {
+    pub entries: Rc<[Entry]>,
+    pub signs: BTreeSet<Sign>,
+    /// The folder's own kustomization, or null.
+    pub kustomization: Value,
+    /// Without a kustomization: the files and folders that the old tool applies.
+    pub resources: Vec<PathBuf>,
+    /// The kinds and names of the objects with a variable, and of those that SOPS has encrypted.
+    pub substituted: BTreeSet<[String; 2]>,
+    pub encrypted: BTreeSet<[String; 2]>,
+}
+
+impl Scan {
+    pub fn has(&self, sign: Sign) -> bool {
+        self.signs.contains(&sign)
+    }
+}
+
+pub(crate) fn read(
+    disk: &dyn Disk,
+    root: &Path,
+    folder: &Path,
+    reader: Reader,
+    components: &[PathBuf],
+) -> Scan {
+    let mut walk = Walk { disk, root, seen: BTreeSet::new(), entries: Vec::new(), scan: Scan::default() };
+    if reader == Reader::Chart {
+        walk.chart(folder);
+    } else if let Some(own) = walk.kustomization(folder) {
+        walk.scan.kustomization = own;
+    } else {
+        walk.plain(folder, reader, true);
+    }
+    for component in components {
+        walk.kustomization(component);
+    }
+    let mut above = folder.ancestors().take_while(|it| it.starts_with(root));
+    walk.sign_if(above.any(|it| disk.text(&it.join(".sourceignore")).is_some()), Sign::SourceIgnore);
+    let names = disk.list(folder).unwrap_or_default();
+    walk.sign_if(names.iter().any(|it| it.0.starts_with(".argocd-source")), Sign::ArgoProgram);
+    Scan { entries: walk.entries.into(), ..walk.scan }
+}
+
+struct Walk<'a> {
+    disk: &'a dyn Disk,
+    root: &'a Path,
+    seen: BTreeSet<PathBuf>,
+    entries: Vec<Entry>,
+    scan: Scan,
+}
+
+impl Walk<'_> {
+    fn sign_if(&mut self, is_found: bool, sign: Sign) {
+        self.scan.signs.extend(is_found.then_some(sign));
+    }
+
+    fn look_for_annotations(&mut self, content: &str) {
+        for (key, sign) in
+            [("argocd.argoproj.io/hook", Sign::ArgoHook), ("argocd.argoproj.io/sync-wave", Sign::ArgoWave)]
+        {
+            let lines = content.lines().filter(|it| !it.trim_start().starts_with('#'));
+            let mut rests =
+                lines.filter_map(|it| it.split_once(key)).map(|it| it.1.trim_start_matches(['"', '\'']));
+            self.sign_if(rests.any(|it| it.starts_with(':')), sign);
+        }
+    }
+
+    /// Reads a chart with its local dependencies.
+    fn chart(&mut self, folder: &Path) {
+        if !self.seen.insert(folder.to_owned()) {
+            return;
+        }
+        for (name, is_folder) in self.disk.list(folder).unwrap_or_default() {
+            let path = folder.join(&name);
+            if is_folder {
+                self.chart(&path);
+            } else if has_extension(&name, &["yaml", "yml", "tpl"]) {
+                let content = self.disk.text(&path).unwrap_or_default();
+                self.look_for_annotations(&content);
+                self.sign_if(content.contains("lookup \""), Sign::Lookup);
+                self.sign_if(content.contains("Chart.Version"), Sign::OwnVersion);
+                if name == "Chart.yaml" {
+                    self.dependencies(folder, &content);
+                } else {
+                    self.template(&content);
+                }
+            }
+        }
+    }
+
+    fn dependencies(&mut self, folder: &Path, chart: &str) {
+        for dependency in
+            documents(chart).unwrap_or_default().iter().flat_map(|it| items(&it["dependencies"]))
+        {
+            let local = text(&dependency["repository"]).strip_prefix("file://");
+            match local.and_then(|it| inside(self.root, folder, it).ok()) {
+                Some(path) => self.chart(&path),
+                None => self.sign_if(true, Sign::Incomplete),
+            }
+        }
+    }
+
+    /// Finds the kinds in a template, which is no YAML yet.
+    fn template(&mut self, content: &str) {
+        let mut group = "";
+        for (key, value) in content.lines().filter_map(|it| it.split_once(':')) {
+            let value = value.trim().trim_matches(['"', '\'']);
+            match key {
+                "apiVersion" => group = value.split_once('/').map_or("", |it| it.0),
+                "kind" => self.entries.push(Entry::new([group, value, "", ""])),
+                _ => {}
+            }
+        }
+    }
+
+    /// Reads the kustomization in `folder` with all that it names, and returns it.
+    fn kustomization(&mut self, folder: &Path) -> Option<Value> {
+        let content = KUSTOMIZATIONS.iter().find_map(|it| self.disk.text(&folder.join(it)))?;
+        let own = documents(&content).ok().and_then(|it| it.into_iter().find(Value::is_object));
+        let own = own.unwrap_or_else(|| Value::Object(serde_json::Map::new()));
+        if !self.seen.insert(folder.to_owned()) {
+            return Some(own);
+        }
+        self.look_for_annotations(&content);
+        self.sign_if(content.contains("${"), Sign::LooseVariable);
+        for (field, kind) in [("configMapGenerator", "ConfigMap"), ("secretGenerator", "Secret")] {
+            self.entries.extend(items(&own[field]).iter().map(|_| Entry::new(["", kind, "", ""])));
+        }
+        for field in
+            ["resources", "bases", "components", "patches", "patchesStrategicMerge", "patchesJson6902"]
+        {
+            let is_patch = field.starts_with("patches");
+            for path in items(&own[field]).iter().filter_map(|it| it.as_str().or(it["path"].as_str())) {
+                let is_read = inside(self.root, folder, path)
+                    .is_ok_and(|path| self.kustomization(&path).is_some() || self.manifests(&path, is_patch));
+                self.sign_if(!is_read, Sign::Incomplete);
+            }
+        }
+        Some(own)
+    }
+
+    /// Returns whether `file` could be read.
+    fn manifests(&mut self, file: &Path, is_patch: bool) -> bool {
+        let Some(content) = self.disk.text(file) else { return false };
+        self.look_for_annotations(&content);
+        self.sign_if(is_patch && content.contains("${"), Sign::LooseVariable);
+        let Ok(found) = documents(&content) else { return false };
+        let objects = found
+            .iter()
+            .flat_map(|it| it["items"].as_array().map_or(std::slice::from_ref(it), Vec::as_slice));
+        for object in objects.filter(|it| it["kind"].is_string()) {
+            let [kind, namespace, name] =
+                [&object["kind"], &object["metadata"]["namespace"], &object["metadata"]["name"]].map(text);
+            let key = || [kind.to_owned(), name.to_owned()];
+            self.scan
+                .substituted
+                .extend((content.contains("${") && object.to_string().contains("${")).then(key));
+            self.sign_if(object["metadata"]["annotations"]["helm.sh/hook"].is_string(), Sign::HelmHook);
+            self.sign_if(
+                !is_patch && name.is_empty() && object["metadata"]["generateName"].is_string(),
+                Sign::Nameless,
+            );
+            self.scan.encrypted.extend(object["sops"].is_object().then(key));
+            self.entries.extend((!is_patch).then(|| Entry::new([group(object), kind, namespace, name])));
+        }
+        true
+    }
+
+    /// Reads a folder without a kustomization. `is_read` says whether the old tool looks into it.
+    fn plain(&mut self, folder: &Path, reader: Reader, is_read: bool) {
+        for (name, is_folder) in self.disk.list(folder).unwrap_or_default() {
+            let (path, is_hidden) = (folder.join(&name), name.starts_with('.'));
+            if is_folder && [".git", ".github", ".circleci"].contains(&&*name) {
+                continue;
+            }
+            if is_folder && reader == Reader::Flux && self.kustomization(&path).is_some() {
+                self.scan.resources.push(path);
+                self.sign_if(true, Sign::OtherFiles);
+            } else if is_folder {
+                let before = self.scan.resources.len();
+                self.plain(&path, reader, is_read && reader != Reader::Argo { recurses: false });
+                self.sign_if(is_hidden && self.scan.resources.len() > before, Sign::OtherFiles);
+            } else if has_extension(&name, &["yaml", "yml", "json"]) {
+                let is_manifest = self.disk.text(&path).is_some_and(|it| {
+                    it.contains("apiVersion")
+                        && (reader == Reader::Flux || !it.contains("+argocd:skip-file-rendering"))
+                });
+                let is_applied =
+                    is_read && is_manifest && (reader != Reader::Flux || !has_extension(&name, &["json"]));
+                self.sign_if(is_applied == (is_hidden || name == "fleet.yaml"), Sign::OtherFiles);
+                if is_applied {
+                    let is_valid = self.manifests(&path, false);
+                    self.sign_if(!is_valid, Sign::Incomplete);
+                    self.scan.resources.push(path);
+                }
+            } else {
+                self.sign_if(is_read && has_extension(&name, &["jsonnet"]), Sign::ArgoProgram);
+                self.sign_if(name == ".sourceignore", Sign::SourceIgnore);
+            }
+        }
+    }
+}
+
+fn has_extension(name: &str, extensions: &[&str]) -> bool {
+    name.rsplit_once('.').is_some_and(|it| extensions.contains(&it.1))
+}

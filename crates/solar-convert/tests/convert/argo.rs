@@ -1,0 +1,142 @@
+//! Applications and ApplicationSets.
+
+use serde_json::{Value, json};
+
+use super::{CONFIG_MAP, Outcome, URL, object, on, with};
+
+fn application(name: &str, source: Value, more: Value) -> Value {
+    let spec = json!({ "destination": { "name": "in-cluster", "namespace": "shop" }, "source": with(json!({ "repoURL": URL, "path": "shop" }), source) });
+    object("Application", name, with(spec, more))
+}
+
+const CHART: (&str, &str) = ("shop/Chart.yaml", "name: shop");
+
+#[test]
+fn the_applications_of_a_set_become_one_release_whose_values_still_win_over_its_files() {
+    let shop = |cluster: &str| {
+        let helm = json!({
+            "releaseName": "shop", "ignoreMissingValueFiles": true, "valueFiles": ["$values/all.yaml", format!("$values/{cluster}.yaml")],
+            "values": "a: 1\nb: 1", "parameters": [{ "name": "b", "value": "2" }],
+        });
+        let sources = json!([{ "repoURL": "registry.example.com/charts", "chart": "shop", "targetRevision": "1.0.0", "helm": helm }, { "repoURL": URL, "ref": "values" }]);
+        let spec = json!({ "destination": { "name": cluster, "namespace": "shop" }, "sources": sources, "syncPolicy": { "automated": { "selfHeal": true } } });
+        let mut object = object("Application", &format!("shop-{cluster}"), spec);
+        object["metadata"]["ownerReferences"] = json!([{ "kind": "ApplicationSet", "name": "shop" }]);
+        object
+    };
+    let objects = vec![shop("prod"), shop("test"), object("ApplicationSet", "shop", json!({}))];
+    let outcome = Outcome::of(&[("hub", objects)], &[("all.yaml", ""), ("prod.yaml", "")]);
+    let spec = outcome.spec("shop");
+    assert_eq!(spec["chart"], json!({ "url": "oci://registry.example.com/charts/shop", "version": "1.0.0" }));
+    assert_eq!((&spec["valuesFiles"], &spec["values"]), (&json!(["../../all.yaml"]), &Value::Null));
+    let values = json!({ "a": 1, "b": 2 });
+    let overrides = json!([{ "targetSelector": on("prod"), "valuesFiles": ["../../prod.yaml"], "values": values }, { "targetSelector": on("test"), "values": values }]);
+    assert_eq!(spec["overrides"], overrides);
+    let helm = json!({
+        "releaseName": "shop", "storageNamespace": "shop", "takeOwnership": true, "crds": "CreateReplace", "keep": ["*"],
+        "driftDetection": { "mode": "enabled" },
+    });
+    assert_eq!(spec["helm"], helm);
+    outcome.assert_says(&[
+        "delete applicationsets.argoproj.io shop -n flux-system --context hub --cascade=orphan",
+        "applications.argoproj.io shop-prod shop-test -n flux-system --context hub",
+        r#"{"metadata":{"finalizers":null}"#,
+        "--wait",
+        "kubectl delete applications.argoproj.io",
+    ]);
+}
+
+#[test]
+fn what_only_argo_cd_can_do_sets_an_application_aside() {
+    let hook = ("lib/templates/job.yaml", "    \"argocd.argoproj.io/hook\": PreSync");
+    let local = ("shop/Chart.yaml", "dependencies: [{repository: 'file://../lib'}]");
+    let manifest = ("shop/a.yaml", CONFIG_MAP);
+    for (source, more, files, why) in [
+        (json!({}), json!({}), vec![local, hook], "It has hooks of Argo CD"),
+        (json!({ "plugin": {} }), json!({}), vec![manifest], "spec.source.plugin: "),
+        (json!({}), json!({}), vec![("shop/a.jsonnet", "")], "Jsonnet"),
+        (
+            json!({}),
+            json!({}),
+            vec![("shop/a.yaml", "apiVersion: v1\nkind: Pod\nmetadata: {generateName: a}")],
+            "generateName",
+        ),
+        (
+            json!({}),
+            json!({ "ignoreDifferences": [{ "jqPathExpressions": [".a"] }] }),
+            vec![manifest],
+            "jqPathExpressions: ",
+        ),
+        (
+            json!({}),
+            json!({ "syncPolicy": { "syncOptions": ["New=true"] } }),
+            vec![manifest],
+            "New=true is unknown",
+        ),
+        (json!({ "helm": { "valueFiles": ["gone.yaml"] } }), json!({}), vec![CHART], "gone.yaml is missing"),
+        (
+            json!({ "helm": { "valueFiles": ["../../a.yaml"] } }),
+            json!({}),
+            vec![CHART],
+            "leaves its repository",
+        ),
+        (
+            json!({ "helm": { "parameters": [{ "name": "a", "value": "$ARGOCD_APP_NAME" }] } }),
+            json!({}),
+            vec![CHART],
+            "The parameter a ",
+        ),
+    ] {
+        Outcome::of(&[("prod", vec![application("shop", source, more)])], &files).assert_aside("shop", why);
+    }
+}
+
+#[test]
+fn subfolders_stay_out_unless_argo_cd_has_read_them() {
+    let files = [("shop/a.yaml", CONFIG_MAP), ("shop/old/b.yaml", CONFIG_MAP)];
+    let convert =
+        |source: Value| Outcome::of(&[("prod", vec![application("shop", source, json!({}))])], &files);
+    assert_eq!(
+        convert(json!({ "directory": { "recurse": true } })).spec("shop")["chart"]["url"],
+        "file://../../shop"
+    );
+    assert_eq!(
+        convert(json!({})).documents("releases/shop/kustomization.yaml")[0]["resources"],
+        json!(["../../../shop/a.yaml"])
+    );
+}
+
+#[test]
+fn the_settings_for_kustomize_go_into_an_overlay() {
+    let settings = json!({ "images": ["web=registry.example.com:5000/web:2", "db:3"], "replicas": [{ "name": "web", "count": "2" }] });
+    let objects = vec![application("shop", json!({ "kustomize": settings }), json!({}))];
+    let outcome = Outcome::of(&[("prod", objects)], &[("shop/kustomization.yaml", "resources: []")]);
+    let overlay = &outcome.documents("releases/shop/kustomization.yaml")[0];
+    let images = json!([{ "name": "web", "newName": "registry.example.com:5000/web", "newTag": "2" }, { "name": "db", "newTag": "3" }]);
+    assert_eq!(
+        (&overlay["images"], &overlay["replicas"]),
+        (&images, &json!([{ "name": "web", "count": 2 }]))
+    );
+}
+
+#[test]
+fn a_parent_with_namespaces_stays_and_is_kept_from_pruning_them() {
+    let mut parent = application(
+        "root",
+        json!({ "path": "root" }),
+        json!({ "syncPolicy": { "automated": { "prune": true } } }),
+    );
+    let child =
+        json!({ "group": "argoproj.io", "kind": "Application", "name": "shop", "namespace": "flux-system" });
+    parent["status"] = json!({ "resources": [child, { "kind": "Namespace", "name": "shop" }] });
+    let objects = vec![parent, application("shop", json!({}), json!({}))];
+    let outcome = Outcome::of(&[("prod", objects)], &[CHART, ("root/Chart.yaml", "name: root")]);
+    outcome.assert_aside("root", "would deliver them a second time");
+    outcome.assert_says(&[
+        "patch applications.argoproj.io root ",
+        "annotate namespaces shop ",
+        "Prune=false,Delete=false",
+        "patch applications.argoproj.io shop ",
+        r#"{"automated":{"prune":true}}"#,
+    ]);
+}

@@ -1,0 +1,229 @@
+//! HelmReleases and Kustomizations.
+
+use serde_json::{Value, json};
+
+use super::{CONFIG_MAP, Outcome, URL, object, on, options, with};
+
+pub fn sources() -> Vec<Value> {
+    let mut git = object("GitRepository", "git", json!({ "url": URL, "ref": { "branch": "main" } }));
+    git["status"] = json!({ "artifact": { "revision": "main@sha1:c0ffee" } });
+    vec![git, object("HelmRepository", "charts", json!({ "url": "https://charts.example.com/" }))]
+}
+
+pub fn helm_release(name: &str, more: Value) -> Value {
+    let chart = json!({ "chart": "web", "version": "1.x", "sourceRef": { "kind": "HelmRepository", "name": "charts" } });
+    object("HelmRelease", name, with(json!({ "chart": { "spec": chart } }), more))
+}
+
+/// Each of `inventory` is `NAME_GROUP_KIND`.
+fn kustomization(name: &str, more: Value, inventory: &[&str]) -> Value {
+    let spec =
+        json!({ "path": name, "prune": true, "sourceRef": { "kind": "GitRepository", "name": "git" } });
+    let entries: Vec<_> = inventory.iter().map(|it| json!({ "id": format!("flux-system_{it}") })).collect();
+    with(
+        object("Kustomization", name, with(spec, more)),
+        json!({ "status": { "inventory": { "entries": entries } } }),
+    )
+}
+
+fn cluster(objects: &[Value]) -> Vec<Value> {
+    [&sources(), objects].concat()
+}
+
+const WEB: &str = "web_helm.toolkit.fluxcd.io_HelmRelease";
+
+#[test]
+fn one_helm_release_on_two_clusters_becomes_one_release_with_the_old_behaviour() {
+    let web = |replicas: u32| {
+        cluster(&[helm_release(
+            "web",
+            json!({ "targetNamespace": "shop", "values": { "a": null, "replicas": replicas } }),
+        )])
+    };
+    let mut options = options();
+    options.canary = Some("test".to_owned());
+    let outcome = Outcome::with(&options, &[("test", web(1)), ("prod", web(3))], &[]);
+    let expected = json!({
+        "uniqueName": "web", "defaults": "Safe", "deletionPolicy": "Keep", "targetNamespace": "shop",
+        "chart": { "url": "https://charts.example.com", "name": "web", "version": "1.x" },
+        "helm": { "releaseName": "shop-web", "storageNamespace": "flux-system", "crds": "Create", "driftDetection": { "mode": "disabled" } },
+        "targetSelector": { "matchExpressions": [{ "key": "cluster", "operator": "In", "values": ["prod", "test"] }] },
+        "rollout": { "stages": [{ "name": "canary", "targetSelector": on("test") }] },
+        "values": { "a": null },
+        "overrides": [{ "targetSelector": on("prod"), "values": { "replicas": 3 } }, { "targetSelector": on("test"), "values": { "replicas": 1 } }],
+    });
+    assert_eq!(outcome.spec("web"), expected);
+    assert_eq!(outcome.documents("registries.yaml")[0]["spec"], json!({ "hostname": "charts.example.com" }));
+    let reversed = Outcome::with(&options, &[("prod", web(3)), ("test", web(1))], &[]);
+    assert_eq!((reversed.files, reversed.report), (outcome.files, outcome.report));
+}
+
+#[test]
+fn another_setting_or_too_many_overrides_give_several_releases_with_one_unique_name() {
+    let names: Vec<_> = (0..70).map(|it| format!("edge-{it:02}")).collect();
+    let web = |at: usize| {
+        helm_release("web", json!({ "values": { "at": at }, "timeout": if at == 69 { "9m" } else { "5m" } }))
+    };
+    let clusters: Vec<_> =
+        names.iter().enumerate().map(|(at, name)| (&**name, cluster(&[web(at)]))).collect();
+    let releases = Outcome::of(&clusters, &[]).documents("releases/web.yaml");
+    let summary = |it: &Value| {
+        json!([
+            it["metadata"]["name"],
+            it["spec"]["uniqueName"],
+            it["spec"]["overrides"].as_array().map(Vec::len)
+        ])
+    };
+    let expected = json!([["web", "web", 64], ["web-edge-64", "web", 5], ["web-edge-69", "web", null]]);
+    assert_eq!(releases.iter().map(summary).collect::<Value>(), expected);
+}
+
+#[test]
+fn a_field_without_an_equal_sets_its_application_aside_until_it_is_accepted() {
+    for (more, why) in [
+        (json!({ "valuesFrom": [{ "kind": "Secret", "name": "a" }] }), "spec.valuesFrom: "),
+        (json!({ "suspend": true }), "spec.suspend: "),
+        (json!({ "install": { "newField": false } }), "spec.install.newField is unknown"),
+        (
+            json!({ "postRenderers": [{ "kustomize": { "images": [{}] } }] }),
+            "spec.postRenderers.kustomize.images: ",
+        ),
+    ] {
+        let clusters = [("prod", cluster(&[helm_release("web", more)]))];
+        let outcome = Outcome::of(&clusters, &[]);
+        outcome.assert_aside("web", why);
+        assert!(!outcome.report.contains("kubectl"));
+        let mut options = options();
+        options.accepted.insert("web".to_owned());
+        Outcome::with(&options, &clusters, &[]).assert_says(&["Accepted: ", why, "1 converted"]);
+    }
+}
+
+#[test]
+fn overlays_become_variants_and_settings_of_flux_get_a_kustomization() {
+    let shop = |path: &str, more: Value| {
+        cluster(&[kustomization("shop", with(json!({ "path": path, "prune": false }), more), &[])])
+    };
+    let variables = json!({ "postBuild": { "substitute": { "A": "1" } } });
+    let patched = with(variables.clone(), json!({ "namePrefix": "a-" }));
+    let files =
+        [("shop/test/a.yaml", CONFIG_MAP), ("shop/prod/kustomization.yaml", "resources: [../test/a.yaml]")];
+    let outcome = Outcome::of(
+        &[("test", shop("./shop/test", variables)), ("prod", shop("shop/prod", patched))],
+        &files,
+    );
+    let spec = outcome.spec("shop");
+    let variants = json!({ "prod": "fleet/releases/shop/prod", "test": "shop/test" });
+    assert_eq!(
+        spec["chart"],
+        json!({ "url": "file://../..", "variableSyntax": "Flux", "variants": variants })
+    );
+    assert_eq!(spec["values"], json!({ "variables": { "A": "1" } }));
+    assert_eq!(
+        spec["overrides"][1],
+        json!({ "targetSelector": on("test"), "values": { "variant": "test" } })
+    );
+    assert_eq!((&spec["helm"]["keep"], &spec["helm"]["takeOwnership"]), (&json!(["*"]), &json!(true)));
+    let overlay = &outcome.documents("releases/shop/prod/kustomization.yaml")[0];
+    assert_eq!(
+        (&overlay["namePrefix"], &overlay["resources"]),
+        (&json!("a-"), &json!(["../../../../shop/prod"]))
+    );
+}
+
+fn family(web: Value) -> Outcome {
+    let objects = [
+        kustomization(
+            "root",
+            json!({}),
+            &[
+                "web_kustomize.toolkit.fluxcd.io_Kustomization",
+                "root_kustomize.toolkit.fluxcd.io_Kustomization",
+                "shop__Namespace",
+            ],
+        ),
+        kustomization("web", json!({ "dependsOn": [{ "name": "base" }] }), &[WEB, "a__ConfigMap"]),
+        kustomization("base", json!({}), &["a__Secret"]),
+        helm_release("web", web),
+    ];
+    let files = ["root/a.yaml", "web/a.yaml", "base/a.yaml"].map(|it| (it, CONFIG_MAP));
+    Outcome::of(&[("prod", cluster(&objects))], &files)
+}
+
+#[test]
+fn parents_stop_first_and_resume_last_and_no_helm_release_is_delivered_twice() {
+    let outcome = family(json!({}));
+    let overlay = &outcome.documents("releases/web-manifests/kustomization.yaml")[0];
+    assert_eq!(overlay["patches"][0]["target"]["kind"], "HelmRelease");
+    assert_eq!(outcome.spec("web-manifests")["helm"]["releaseName"], "web-manifests");
+    assert_eq!(outcome.spec("web")["dependsOn"], json!([{ "name": "base" }]));
+    outcome.assert_says(&[
+        "kubectl label targets.solar.opendefense.cloud prod -n fleet cluster=prod",
+        "patch kustomizations.kustomize.toolkit.fluxcd.io root ",
+        "patch kustomizations.kustomize.toolkit.fluxcd.io web ",
+        "annotate namespaces shop ",
+        "patch helmreleases.helm.toolkit.fluxcd.io web ",
+        "--wait",
+        r#"{"spec":{"suspend":true}}' && kubectl delete helmreleases"#,
+        "From Kustomization flux-system/root in root, remove Kustomization flux-system/web (prod)",
+        r#"rev-parse HEAD)" != c0ffee && kubectl wait gitrepositories"#,
+        r#"{"spec":{"suspend":null}}"#,
+    ]);
+}
+
+#[test]
+fn a_parent_stays_with_a_child_that_stays_and_must_not_wait_for_what_is_deleted() {
+    let outcome = family(json!({ "suspend": true }));
+    outcome.assert_aside("web-manifests", "It creates HelmRelease flux-system/web, which stays");
+    outcome.assert_says(&[
+        "From dependsOn of Kustomization flux-system/web, remove Kustomization flux-system/base",
+    ]);
+    assert!(!outcome.report.contains("kubectl patch helmreleases"));
+}
+
+#[test]
+fn a_password_that_a_parent_has_put_into_a_spec_is_never_written() {
+    let manifest = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web}\n";
+    let from_secret = json!({ "postBuild": { "substituteFrom": [{ "kind": "Secret", "name": "a" }] } });
+    let decrypts = json!({ "decryption": { "provider": "sops" } });
+    for (parent, rest, is_written) in [
+        (&from_secret, "spec: {values: {a: '${A}'}}", false),
+        (&decrypts, "sops: {mac: a}", false),
+        (&from_secret, "", true),
+        (&decrypts, "", true),
+    ] {
+        let objects = [
+            kustomization("root", parent.clone(), &[WEB]),
+            helm_release("web", json!({ "values": { "a": "hunter2" } })),
+        ];
+        let outcome =
+            Outcome::of(&[("prod", cluster(&objects))], &[("root/web.yaml", &format!("{manifest}{rest}"))]);
+        assert_eq!(outcome.files.values().any(|it| it.contains("hunter2")), is_written, "{parent} {rest}");
+    }
+}
+
+#[test]
+fn one_folder_stands_for_one_branch_and_another_commit_is_named() {
+    let shop = |branch: &str, commit: &str| {
+        let mut objects = cluster(&[kustomization("shop", json!({}), &[])]);
+        objects[0]["spec"]["ref"]["branch"] = json!(branch);
+        objects[0]["status"]["artifact"]["revision"] = json!(format!("{branch}/{commit}"));
+        objects
+    };
+    let clusters = [("a", shop("main", "c0ffee")), ("b", shop("main", "0ld")), ("c", shop("next", "c0ffee"))];
+    let outcome = Outcome::of(&clusters, &[("shop/a.yaml", CONFIG_MAP)]);
+    assert_eq!(outcome.spec("shop")["targetSelector"]["matchExpressions"][0]["values"], json!(["a", "b"]));
+    outcome.assert_says(&[
+        "git submodule add -- https://git.example.com/platform sources/platform-next",
+        "--repository 'https://git.example.com/platform#next=sources/platform-next'",
+        "The cluster has the commit 0ld, but the folder . has c0ffee",
+    ]);
+}
+
+#[test]
+fn an_object_that_two_applications_apply_is_named() {
+    let objects = ["a", "b"].map(|it| kustomization(it, json!({}), &["settings__ConfigMap"]));
+    let outcome =
+        Outcome::of(&[("prod", cluster(&objects))], &[("a/a.yaml", CONFIG_MAP), ("b/a.yaml", CONFIG_MAP)]);
+    outcome.assert_aside("a", "Kustomization flux-system/b also applies its ConfigMap settings");
+}

@@ -1,0 +1,38 @@
+//! Incomplete files, and hostile names.
+
+use serde_json::json;
+use solar_convert::Cluster;
+
+use super::Outcome;
+use super::flux::{helm_release, sources};
+
+#[test]
+fn a_saved_list_is_refused_wherever_it_is_cut_off() {
+    let whole = "apiVersion: v1\nitems:\n- apiVersion: helm.toolkit.fluxcd.io/v2beta1\n  kind: HelmRelease\n  metadata:\n    name: web\n  \
+                 spec:\n    values:\n      password: \"hunter2\"\nkind: List\n";
+    assert_eq!(Cluster::new("prod").add_file(whole), Ok(()));
+    for end in 0..whole.len() {
+        let error = Cluster::new("prod").add_file(&whole[..end]).unwrap_err();
+        assert!(!error.contains("hunter"), "{error}");
+    }
+}
+
+#[test]
+fn an_object_twice_or_with_a_name_that_could_be_a_flag_or_a_line_is_refused() {
+    for name in ["web", "--all", "a\n  $ b"] {
+        let mut cluster = Cluster::new("prod");
+        cluster.add(helm_release("web", json!({}))).unwrap();
+        assert!(cluster.add(helm_release(name, json!({}))).is_err(), "{name}");
+    }
+}
+
+#[test]
+fn a_hostile_name_stays_in_the_output_and_stays_one_word() {
+    let objects = [sources(), vec![helm_release("../../it's $(here)", json!({}))]].concat();
+    let outcome = Outcome::of(&[("a;b", objects)], &[]);
+    assert_eq!(
+        outcome.files.keys().collect::<Vec<_>>(),
+        [".targets.yaml", "registries.yaml", "releases/it-s-here.yaml"]
+    );
+    outcome.assert_says(&[r"kubectl delete helmreleases.helm.toolkit.fluxcd.io '../../it'\''s $(here)' -n flux-system --context 'a;b'"]);
+}
