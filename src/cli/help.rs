@@ -143,6 +143,7 @@ const EXAMPLES: &[&str] = &[
     "package pull fleet/web-v1 web",
     "package push web fleet/web-v1 --wait",
     "connect fleet/edge-1 --cluster-context edge-1 --agent-image IMAGE",
+    "convert --context test --context prod --repository https://git.example.com/platform=. --output fleet/",
     "bootstrap fleet/edge-1",
     "agent-account fleet/edge-1",
     "agent-release --agent-image IMAGE --output-dir fleet/agent",

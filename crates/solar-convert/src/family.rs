@@ -196,6 +196,13 @@ fn own_fate(application: &mut Application<'_>) -> Fate {
         let is_complete = application.children.len() >= installers.max(1);
         return if is_complete && !application.parents.is_empty() { Fate::Retires } else { Fate::Creates };
     }
+    let is_empty = application
+        .scan
+        .as_ref()
+        .is_some_and(|it| it.entries.is_empty() && !it.has(Sign::Templates) && !it.has(Sign::Incomplete));
+    if is_empty && application.obstacles.is_empty() {
+        application.set_aside("Its folder has no objects, so it needs no Release. If it only creates a Namespace, put that into a folder");
+    }
     // Only the overlay of a Kustomization leaves them out.
     if !application.children.is_empty() && (application.kind != Kind::Kustomization || installers == 0) {
         application.set_aside("It creates applications beside other objects, and would deliver them a second time. Remove them from it first");

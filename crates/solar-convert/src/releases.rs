@@ -64,45 +64,36 @@ fn comments(members: &[&Application<'_>]) -> Vec<String> {
 
 /// Returns the members that can share a Release.
 fn groups<'a>(members: &[&'a Application<'a>]) -> Vec<Members<'a>> {
-    let has_crds = |it: &Application<'_>| it.entries.iter().any(|it| it.kind == "CustomResourceDefinition");
-    let mut groups: Vec<Members<'_>> = Vec::new();
+    // Each group has its members, and one of them for each override.
+    let mut groups: Vec<(Members<'_>, Members<'_>)> = Vec::new();
     for member in members.iter().copied() {
-        let fits = |group: &&mut Members<'a>| {
-            // All variants of a chart must have the same CRDs.
-            let is_variant = |it: &Application<'_>| is_manifests(it) && !has_crds(it);
-            let same_chart = group[0].content == member.content || is_variant(group[0]) && is_variant(member);
-            same_chart && group[0].spec == member.spec && has_room(group, member)
+        let is_alike = |it: &&Application<'_>| {
+            (&it.values, &it.values_files, &it.content)
+                == (&member.values, &member.values_files, &member.content)
         };
-        match groups.iter_mut().find(fits) {
-            Some(group) => group.push(member),
-            None => groups.push(vec![member]),
+        let fits = |(all, distinct): &(Members<'_>, Members<'_>)| {
+            let same_chart =
+                all[0].content == member.content || can_be_variant(all[0]) && can_be_variant(member);
+            let overrides: usize = distinct.iter().chain([&member]).map(|it| 1 + it.values_files.len()).sum();
+            same_chart
+                && all[0].spec == member.spec
+                && (overrides <= MAX_OVERRIDES || distinct.iter().any(is_alike))
+        };
+        let at = groups.iter().position(fits).unwrap_or(groups.len());
+        groups.resize_with(groups.len().max(at + 1), Default::default);
+        let (all, distinct) = &mut groups[at];
+        all.push(member);
+        if !distinct.iter().any(is_alike) {
+            distinct.push(member);
         }
     }
-    groups
+    groups.into_iter().map(|it| it.0).collect()
 }
 
-fn is_manifests(application: &Application<'_>) -> bool {
+/// All variants of a chart must have the same CRDs, so a folder with any is none.
+fn can_be_variant(application: &Application<'_>) -> bool {
     matches!(application.content, Some(Content::Manifests(_) | Content::Overlay(_)))
-}
-
-/// Returns whether the overrides stay within their limit if `member` joins `group`.
-fn has_room<'a>(group: &[&'a Application<'a>], member: &'a Application<'a>) -> bool {
-    let weight = |it: &&Application<'_>| 1 + it.values_files.len();
-    let is_alike = |a: &Application<'_>, b: &Application<'_>| {
-        (&a.values, &a.values_files, &a.content) == (&b.values, &b.values_files, &b.content)
-    };
-    if group.iter().map(weight).sum::<usize>() + weight(&member) <= MAX_OVERRIDES
-        || group.iter().any(|it| is_alike(it, member))
-    {
-        return true;
-    }
-    let mut distinct = vec![member];
-    for other in group {
-        if !distinct.iter().any(|it| is_alike(it, other)) {
-            distinct.push(other);
-        }
-    }
-    distinct.iter().map(weight).sum::<usize>() <= MAX_OVERRIDES
+        && !application.entries.iter().any(|it| it.kind == "CustomResourceDefinition")
 }
 
 pub(crate) fn selector<'a>(targets: impl IntoIterator<Item = &'a String>) -> Value {

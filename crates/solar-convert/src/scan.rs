@@ -64,6 +64,8 @@ pub(crate) enum Sign {
     SourceIgnore,
     /// An object has `generateName` instead of a name.
     Nameless,
+    /// A chart has a folder from which Helm takes objects.
+    Templates,
     /// A part could not be read, such as a remote base.
     Incomplete,
     /// A kustomization itself has a variable, for example in a patch.
@@ -146,6 +148,7 @@ impl Walk<'_> {
         for (name, is_folder) in self.disk.list(folder).unwrap_or_default() {
             let path = folder.join(&name);
             if is_folder {
+                self.sign_if(["templates", "charts", "crds"].contains(&&*name), Sign::Templates);
                 self.chart(&path);
             } else if has_extension(&name, &["yaml", "yml", "tpl"]) {
                 let content = self.disk.text(&path).unwrap_or_default();

@@ -55,6 +55,7 @@ fn what_only_argo_cd_can_do_sets_an_application_aside() {
         (json!({}), json!({}), vec![local, hook], "It has hooks of Argo CD"),
         (json!({ "plugin": {} }), json!({}), vec![manifest], "spec.source.plugin: "),
         (json!({}), json!({}), vec![("shop/a.jsonnet", "")], "Jsonnet"),
+        (json!({}), json!({}), vec![CHART], "has no objects"),
         (
             json!({}),
             json!({}),
@@ -110,7 +111,10 @@ fn subfolders_stay_out_unless_argo_cd_has_read_them() {
 fn the_settings_for_kustomize_go_into_an_overlay() {
     let settings = json!({ "images": ["web=registry.example.com:5000/web:2", "db:3"], "replicas": [{ "name": "web", "count": "2" }] });
     let objects = vec![application("shop", json!({ "kustomize": settings }), json!({}))];
-    let outcome = Outcome::of(&[("prod", objects)], &[("shop/kustomization.yaml", "resources: []")]);
+    let outcome = Outcome::of(
+        &[("prod", objects)],
+        &[("shop/kustomization.yaml", "resources: [a.yaml]"), ("shop/a.yaml", CONFIG_MAP)],
+    );
     let overlay = &outcome.documents("releases/shop/kustomization.yaml")[0];
     let images = json!([{ "name": "web", "newName": "registry.example.com:5000/web", "newTag": "2" }, { "name": "db", "newTag": "3" }]);
     assert_eq!(
@@ -130,7 +134,10 @@ fn a_parent_with_namespaces_stays_and_is_kept_from_pruning_them() {
         json!({ "group": "argoproj.io", "kind": "Application", "name": "shop", "namespace": "flux-system" });
     parent["status"] = json!({ "resources": [child, { "kind": "Namespace", "name": "shop" }] });
     let objects = vec![parent, application("shop", json!({}), json!({}))];
-    let outcome = Outcome::of(&[("prod", objects)], &[CHART, ("root/Chart.yaml", "name: root")]);
+    let outcome = Outcome::of(
+        &[("prod", objects)],
+        &[CHART, ("shop/templates/a.yaml", ""), ("root/Chart.yaml", "name: root")],
+    );
     outcome.assert_aside("root", "would deliver them a second time");
     outcome.assert_says(&[
         "patch applications.argoproj.io root ",
