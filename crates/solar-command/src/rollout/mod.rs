@@ -11,7 +11,7 @@ mod undo;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Client;
 use kube::api::{Api, ListParams};
-use solar_api::conditions::{rolled_out, summary};
+use solar_api::conditions::{component_version_resolved, rolled_out, summary};
 use solar_api::{ComponentVersion, Release, ReleaseRevisionSpec, RolloutStatus};
 use solar_core::condition;
 use solar_core::object::ObjectName;
@@ -94,9 +94,13 @@ impl<'a> Subject<'a> {
         current_condition(&self.release)
     }
 
-    /// Returns whether the ComponentVersion has an edit that the status lacks. It does not change the Release's generation.
+    /// Returns whether the status still describes the revision before an edit, although it has the Release's generation. That
+    /// happens while a new version is looked up, and after an edit of the ComponentVersion.
     pub async fn has_unseen_edit(&self) -> bool {
-        self.wanted().await.is_some_and(|id| self.state().is_ok_and(|state| state.revision != id))
+        let conditions = self.release.status.as_ref().map_or(&[][..], |it| &it.conditions);
+        condition::find(conditions, component_version_resolved::TYPE)
+            .is_some_and(|it| it.reason == component_version_resolved::LOOKING_UP)
+            || self.wanted().await.is_some_and(|id| self.state().is_ok_and(|state| state.revision != id))
     }
 
     /// Returns the revision of the spec, if its ComponentVersion can be read.
