@@ -102,6 +102,26 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              decryption:
+                description: As in the Release.
+                nullable: true
+                properties:
+                  secretRef:
+                    description: >-
+                      The Secret with the keys, in the namespace of Flux on each cluster. Without it,
+                      kustomize-controller uses its own keys.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-map-type: atomic
+                type: object
               defaults:
                 description: >-
                   With `Safe`, fields that are not set get careful values, and `targetNamespace`
@@ -255,7 +275,7 @@ spec:
                           minLength: 1
                           type: string
                         current:
-                          description: True if an object is ready.
+                          description: True if an object is ready. For the kind ExternalSecret, it has a default.
                           maxLength: 4096
                           minLength: 1
                           type: string
@@ -276,7 +296,6 @@ spec:
                           type: string
                       required:
                       - apiVersion
-                      - current
                       - kind
                       type: object
                     maxItems: 64

@@ -174,6 +174,28 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              decryption:
+                description: >-
+                  How Flux decrypts the Secrets in a chart from `build` that SOPS has encrypted.
+                  It needs Flux 2.8 or newer.
+                nullable: true
+                properties:
+                  secretRef:
+                    description: >-
+                      The Secret with the keys, in the namespace of Flux on each cluster. Without it,
+                      kustomize-controller uses its own keys.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-map-type: atomic
+                type: object
               defaults:
                 description: >-
                   With `Safe`, fields that are not set get careful values, and `targetNamespace`
@@ -322,7 +344,7 @@ spec:
                           minLength: 1
                           type: string
                         current:
-                          description: True if an object is ready.
+                          description: True if an object is ready. For the kind ExternalSecret, it has a default.
                           maxLength: 4096
                           minLength: 1
                           type: string
@@ -343,7 +365,6 @@ spec:
                           type: string
                       required:
                       - apiVersion
-                      - current
                       - kind
                       type: object
                     maxItems: 64

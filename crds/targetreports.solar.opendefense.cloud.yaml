@@ -35,6 +35,13 @@ spec:
           spec:
             description: What runs on the cluster of the Target with the same name.
             properties:
+              agentVersion:
+                description: >-
+                  The version of the agent that wrote the report. Absent from older agents, and
+                  from the command `report`.
+                maxLength: 64
+                nullable: true
+                type: string
               bootstrap:
                 description: The bootstrap chart.
                 nullable: true

@@ -181,7 +181,7 @@ fn docs_finds_the_section_about_a_word() {
         ("restore", "restore"),
         ("rollout", "rollouts"),
         ("referencegrant", "grants"),
-        ("secrets", "values#secrets"),
+        ("secrets", "secrets"),
         ("HeldBack", "target#releasesrendered"),
         ("SolarReleaseHeld", "troubleshoot#a-release-does-not-reach-a-cluster"),
     ] {

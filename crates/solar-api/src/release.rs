@@ -209,7 +209,7 @@ pub struct ReleaseStatus {
     /// The last 32 RolloutChecks, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<crate::CheckRecord>,
-    /// Hashes of the approvals and skips of the current revision that have had their events.
+    /// Hashes of the current revision's approvals and skips, and the last milestones as JSON, which have all been announced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub announced: Vec<String>,
     /// When it was last changed. After a restore, Targets tell a new edit from the backup by these times.

@@ -17,7 +17,7 @@ use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::packed::Packed;
 use solar_core::profile::{self, BindingStep, CachedProfile, Refusals};
-use solar_core::reference_grant::limits;
+use solar_core::reference_grant;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::{self, CachedRevision, Stages};
@@ -403,9 +403,9 @@ impl World {
         doctor::sentences(&self.snapshot.cache, &plain, &staged, &|kind, name| names.contains(&(kind, name)))
     }
 
-    /// Returns a sentence for each grant whose limits protect less than they seem to.
+    /// Returns a sentence for each grant that has no effect, or whose limits protect less than they seem to.
     pub(super) fn weak_grants(&self) -> Vec<String> {
-        limits::warnings(&self.snapshot.cache)
+        reference_grant::warnings(&self.snapshot.cache)
     }
 
     /// Returns what may be a mistake in a manifest, although it changes no workload.

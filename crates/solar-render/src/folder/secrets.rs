@@ -8,7 +8,7 @@ use super::{Files, TEMPLATE_PATH};
 
 pub(super) const TEMPLATE: &str = include_str!("../../templates/folder/secrets.yaml");
 /// The field by which the template recognizes such a Secret.
-const MARK: &str = "solar.opendefense.cloud/encrypted";
+const MARK: &str = "x-solar-encrypted";
 /// The only file that the Kustomizations read. Their patches replace it.
 const STUB: (&str, &str) = ("sops/stub.yaml", "apiVersion: v1\nkind: Secret\nmetadata:\n  name: stub\n");
 

@@ -4,7 +4,7 @@ this chart with the ciphertext, so a new password changes the Kustomization, and
 
 The release chart passes the value `solar`.
 */ -}}
-{{- $mark := "solar.opendefense.cloud/encrypted" }}
+{{- $mark := "x-solar-encrypted" }}
 {{- range include (print .Template.BasePath "/_objects.tpl") . | splitList "\n---\n" }}
 {{- $secret := dict }}
 {{- if contains (quote $mark) . }}

@@ -630,6 +630,26 @@ spec:
                   settings:
                     description: How the workload is installed and removed.
                     properties:
+                      decryption:
+                        description: As in the Release.
+                        nullable: true
+                        properties:
+                          secretRef:
+                            description: >-
+                              The Secret with the keys, in the namespace of Flux on each cluster. Without it,
+                              kustomize-controller uses its own keys.
+                            nullable: true
+                            properties:
+                              name:
+                                description: Name of the object.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                            required:
+                            - name
+                            type: object
+                            x-kubernetes-map-type: atomic
+                        type: object
                       deletionPolicy:
                         description: What happens to a workload when its Release is unbound.
                         enum:
@@ -758,7 +778,7 @@ spec:
                                   minLength: 1
                                   type: string
                                 current:
-                                  description: True if an object is ready.
+                                  description: True if an object is ready. For the kind ExternalSecret, it has a default.
                                   maxLength: 4096
                                   minLength: 1
                                   type: string
@@ -779,7 +799,6 @@ spec:
                                   type: string
                               required:
                               - apiVersion
-                              - current
                               - kind
                               type: object
                             maxItems: 64
@@ -1011,7 +1030,7 @@ spec:
                 nullable: true
                 properties:
                   host:
-                    description: The registry host that the cause is about.
+                    description: The registry host that the cause is about, or the address of a repository.
                     nullable: true
                     type: string
                   kind:
@@ -1027,7 +1046,7 @@ spec:
                     nullable: true
                     type: string
                   type:
-                    description: "`Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types."
+                    description: "`Object`, `Secret`, `Host`, `Quota`, `NoRegistryBinding` or `NoRepository`. Later versions may add types."
                     type: string
                 required:
                 - type

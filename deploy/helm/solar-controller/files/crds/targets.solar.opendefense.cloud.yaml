@@ -142,7 +142,7 @@ spec:
                 nullable: true
                 properties:
                   host:
-                    description: The registry host that the cause is about.
+                    description: The registry host that the cause is about, or the address of a repository.
                     nullable: true
                     type: string
                   kind:
@@ -158,7 +158,7 @@ spec:
                     nullable: true
                     type: string
                   type:
-                    description: "`Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types."
+                    description: "`Object`, `Secret`, `Host`, `Quota`, `NoRegistryBinding` or `NoRepository`. Later versions may add types."
                     type: string
                 required:
                 - type

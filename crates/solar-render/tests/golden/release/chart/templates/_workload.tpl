@@ -166,16 +166,29 @@ true
 {{- end -}}
 
 {{- /*
-The patches for the objects of the workload, as the items of a list.
-Argument: the field `helm` of the Release.
+The patches for the objects of the workload, as the items of a list. The Kustomization of an encrypted Secret is never kept, because
+it would fail without its chart. It leaves its Secret behind instead.
+
+A strategic merge also merges the entries of lists that it does not name, and so loses one of two ports with one number. Named
+kinds keep it, because another patch would upgrade their workloads. kustomize gives each object annotations before a JSON patch.
+Argument: list of the field `helm` of the Release, and whether the Release has `decryption`.
 */ -}}
 {{- define "solar.patches" -}}
-{{- range .keep }}
+{{- $helm := first . }}
+{{- $decrypts := last . }}
+{{- range $helm.keep }}
+{{- if eq . "*" }}
+- patch: '[{"op":"add","path":"/metadata/annotations/helm.sh~1resource-policy","value":"keep"}]'
+{{- else }}
 - patch: '{"apiVersion":"v1","kind":"Any","metadata":{"name":"any","annotations":{"helm.sh/resource-policy":"keep"}}}'
+{{- end }}
   target:
     kind: {{ eq . "*" | ternary ".*" . | quote }}
+    {{- if $decrypts }}
+    annotationSelector: "!solar.opendefense.cloud/decrypts"
+    {{- end }}
 {{- end }}
-{{- range .patches }}
+{{- range $helm.patches }}
 - patch: {{ .patch | quote | include "solar.literal" }}
   {{- include "solar.target" .target | nindent 2 }}
 {{- end }}

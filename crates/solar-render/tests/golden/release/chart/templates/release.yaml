@@ -94,6 +94,21 @@ not, even if it exists. So such a workload waits here, because Flux renders a fa
 {{- $isMissing := and $namespace (not $live) }}
 
 {{- /*
+A chart with encrypted Secrets has a Kustomization for each, which learns from these values where and how to decrypt. A wrong key only
+shows while Helm waits for them, and earlier versions of Flux do not wait for custom resources.
+*/ -}}
+{{- $decrypts := hasKey $settings "decryption" }}
+{{- if $decrypts }}
+{{- if not $hasServerSide }}
+{{- fail "spec.decryption needs Flux 2.8 or newer, because earlier versions do not notice a wrong key: upgrade Flux" }}
+{{- end }}
+{{- $keeps := or (has "Secret" ($helm.keep | default list)) (has "*" ($helm.keep | default list)) }}
+{{- $solar := dict "namespace" .Release.Namespace "source" $name "account" $account "keys" (dig "secretRef" "name" "" $settings.decryption) "keeps" $keeps }}
+{{- $text := dict "solar" $solar | toJson }}
+{{- $files = append $files (list (printf "solar-%s.json" (sha256sum $text | trunc 16)) $text) }}
+{{- end }}
+
+{{- /*
 Flux only creates a namespace in an installation. So this chart brings back one that was deleted, unless Helm's record has gone with it.
 */ -}}
 {{- $holdsRecord := and $namespace (eq ($helm.storageNamespace | default "") $namespace) }}
@@ -137,7 +152,7 @@ So the server only gets a namespace that is missing, and that no other workload 
 {{- end }}
 {{- /* Flux installs a workload again if Helm's record is deleted with the namespace. */}}
 {{- $mayReturn := and $canCreate $holdsRecord $attempt (not $repeats) }}
-{{- $patches := include "solar.patches" $helm | trim }}
+{{- $patches := include "solar.patches" (list $helm $decrypts) | trim }}
 {{- $trail := include "solar.trail" (list $running (include "solar.chartNames" .Values.chart.ref)) }}
 {{- if $hasNamespace }}
 ---
@@ -175,6 +190,9 @@ metadata:
     {{- if $hasNamespace }}
     solar.opendefense.cloud/has-namespace: "true"
     {{- end }}
+    {{- if $decrypts }}
+    solar.opendefense.cloud/decrypts: "true"
+    {{- end }}
 spec:
   {{- if .Values.handOver }}
   suspend: true
@@ -192,6 +210,11 @@ spec:
   {{- end }}
   {{- with $account }}
   serviceAccountName: {{ . | quote }}
+  {{- end }}
+  {{- if $decrypts }}
+  {{- /* With the feature gate UseHelm3Defaults, the default does not wait for custom resources. */}}
+  waitStrategy:
+    name: poller
   {{- end }}
   {{- with $helm.healthCheckExprs }}
   {{- if not (semverCompare ">=4.0.0-0" $.Capabilities.HelmVersion.Version) }}
