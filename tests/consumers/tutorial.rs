@@ -8,7 +8,7 @@
 //! - installing the programs, and publishing the image: the agent runs as a process
 
 mod model;
-mod stage;
+pub(super) mod stage;
 
 use std::path::PathBuf;
 use std::sync::mpsc;
@@ -113,14 +113,14 @@ fn describes(shown: &[String], printed: &[&str]) -> bool {
 }
 
 /// A command that has been started.
-struct Running {
-    child: Guarded,
+pub(super) struct Running {
+    pub child: Guarded,
     /// The file with its standard output and standard error.
     output: PathBuf,
 }
 
 impl Running {
-    fn printed(&self) -> String {
+    pub fn printed(&self) -> String {
         std::fs::read_to_string(&self.output).unwrap()
     }
 

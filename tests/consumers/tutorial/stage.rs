@@ -45,7 +45,7 @@ pub struct Stage {
     pub folder: PathBuf,
     /// Runs the Helm repository, and the connections to all servers.
     pub runtime: Runtime,
-    registry: Registry,
+    pub registry: Registry,
     /// The host of the Helm repository.
     repository: String,
     /// source-controller and helm-controller, unless the latter is missing.
@@ -162,7 +162,9 @@ impl Stage {
         };
         let Some(programs) = &self.flux else { return model::play(self, edge, &client, stopped) };
         let [source_controller, helm_controller] = self.flux(edge, programs);
-        let processes = [source_controller, helm_controller, self.agent(edge, &client, deployment)];
+        let arguments = deployment.spec.template.spec.unwrap().containers.remove(0).args.unwrap();
+        let agent = self.agent(edge, &client, &arguments, &edge.cluster.folder().join("agent.log"));
+        let processes = [source_controller, helm_controller, agent];
         processes.iter().for_each(Process::start);
         while goes_on(stopped) {
             for process in &processes {
@@ -171,7 +173,8 @@ impl Stage {
         }
     }
 
-    fn flux(&self, edge: &Edge, [source_controller, helm_controller]: &[PathBuf; 2]) -> [Process; 2] {
+    /// Returns the processes of source-controller and helm-controller for `edge`, which have not started yet.
+    pub fn flux(&self, edge: &Edge, [source_controller, helm_controller]: &[PathBuf; 2]) -> [Process; 2] {
         let folder = edge.cluster.folder();
         let address = || format!("127.0.0.1:{}", free_port());
         let controller = |program: &Path, log: &str| {
@@ -193,21 +196,19 @@ impl Stage {
     }
 
     /// Returns a process with the arguments, the Secret and the ServiceAccount of the agent's Pod.
-    fn agent(&self, edge: &Edge, client: &kube::Client, deployment: Deployment) -> Process {
+    pub fn agent(&self, edge: &Edge, client: &kube::Client, arguments: &[String], log: &Path) -> Process {
         let secrets = Api::<Secret>::namespaced(client.clone(), FLUX_NAMESPACE);
         let secret = self.runtime.block_on(secrets.get(AGENT)).unwrap().data.unwrap();
-        let folder = edge.cluster.folder();
-        let (mounted, own) = (folder.join("mounted.kubeconfig"), folder.join("pod.kubeconfig"));
+        let (mounted, own) = (log.with_extension("mounted.kubeconfig"), log.with_extension("pod.kubeconfig"));
         fs::write(&mounted, &secret["kubeconfig"].0).unwrap();
         let path = format!("/api/v1/namespaces/{FLUX_NAMESPACE}/serviceaccounts/{AGENT}/token");
         let token = self.runtime.block_on(flux::post(client, &path, &json!({ "spec": {} }))).unwrap();
         let mut config = kubeconfig(&edge.cluster);
         config["users"][0]["user"] = json!({ "token": token["status"]["token"] });
         fs::write(&own, config.to_string()).unwrap();
-        let arguments = deployment.spec.template.spec.unwrap().containers.remove(0).args.unwrap();
         let arguments =
             arguments.iter().map(|it| it.replace("/etc/solar-agent/kubeconfig", mounted.to_str().unwrap()));
-        Process::new(Path::new(PROGRAM), &folder.join("agent.log")).args(arguments).env("KUBECONFIG", own)
+        Process::new(Path::new(PROGRAM), log).args(arguments).env("KUBECONFIG", own)
     }
 }
 
