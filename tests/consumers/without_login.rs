@@ -93,7 +93,10 @@ impl Team<'_> {
         self.run(&format!(
             "cd git && solar-controller apply {files} --push oci://registry.example.com/apps --prune"
         ));
-        let (code, printed) = self.attempt("cd git && solar-controller wait -n fleet --timeout 110s");
+        // One command may only take two minutes, which is too little on a busy machine. With 3, it still waits.
+        let mut waits =
+            (0..5).map(|_| self.attempt("cd git && solar-controller wait -n fleet --timeout 90s"));
+        let (code, printed) = waits.find(|(code, _)| *code != Some(3)).unwrap_or_default();
         assert_eq!(code, Some(expected), "{subject}: {printed}\n{}", self.status());
         printed
     }
