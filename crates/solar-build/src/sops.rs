@@ -2,6 +2,7 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
+use solar_api::names::LAST_APPLIED_ANNOTATION;
 
 use crate::objects::{self, Found};
 
@@ -160,7 +161,7 @@ pub(crate) fn with_title(object: &Value, why: &str) -> String {
     if has_title { format!("{}: {why}", objects::title(object)) } else { why.to_owned() }
 }
 
-/// Refuses the settings with which Flux would not decrypt a Secret, or not in time.
+/// Refuses the settings with which Flux would not decrypt a Secret, or not in time, and a readable copy of its data.
 fn check_settings(secret: &Value) -> Result<(), String> {
     let is_set = |value: &Value| value.as_str().is_some_and(|it| !it.is_empty());
     let options = ["encrypted_comment_regex", "unencrypted_comment_regex"];
@@ -168,7 +169,9 @@ fn check_settings(secret: &Value) -> Result<(), String> {
         return Err(format!("sops.{option} depends on comments, which do not reach the cluster: {AGAIN}"));
     }
     for field in ["annotations", "labels"] {
-        for (name, value) in [("decrypt", "disabled"), ("reconcile", "disabled"), ("ssa", "ignore")] {
+        for (name, value) in
+            [("decrypt", "disabled"), ("reconcile", "disabled"), ("ssa", "ignore"), ("ssa", "ifnotpresent")]
+        {
             let key = format!("kustomize.toolkit.fluxcd.io/{name}");
             if secret["metadata"][field][&key].as_str().is_some_and(|it| it.eq_ignore_ascii_case(value)) {
                 return Err(format!(
@@ -176,6 +179,12 @@ fn check_settings(secret: &Value) -> Result<(), String> {
                 ));
             }
         }
+    }
+    if is_set(&secret["metadata"]["annotations"][LAST_APPLIED_ANNOTATION]) {
+        return Err(format!(
+            "metadata.annotations has {LAST_APPLIED_ANNOTATION}, which repeats the data unencrypted, so the chart would publish \
+             it: remove that with `sops edit`, and change the passwords if the file was committed"
+        ));
     }
     if is_set(&secret["metadata"]["annotations"]["helm.sh/hook"]) {
         return Err("metadata.annotations has helm.sh/hook, but an encrypted Secret cannot be a hook: deliver it with a Release \
@@ -273,7 +282,13 @@ mod tests {
                 true,
                 "metadata.annotations has kustomize",
             ),
+            (
+                annotated("kustomize.toolkit.fluxcd.io/ssa", "IfNotPresent"),
+                true,
+                "metadata.annotations has kustomize",
+            ),
             (annotated("helm.sh/hook", "pre-install"), true, "metadata.annotations has helm.sh/hook"),
+            (annotated(LAST_APPLIED_ANNOTATION, "sesame"), true, "metadata.annotations has kubectl"),
         ] {
             let found = examine(&secret(more.clone()), has_key);
             let found = found.map_or_else(|why| why, |it| if it { "encrypted" } else { "plain" }.to_owned());

@@ -69,6 +69,9 @@ pub struct ObjectChange {
     /// Whether the earlier state has left it on the cluster without an owner.
     #[serde(skip)]
     pub(crate) is_left_over: bool,
+    /// Whether it is a Secret that Flux decrypts afterwards.
+    #[serde(skip)]
+    pub(crate) is_encrypted: bool,
 }
 
 impl ObjectChange {
@@ -154,6 +157,7 @@ pub(crate) fn between(
             diff,
             role,
             is_left_over,
+            is_encrypted: key.is_secret() && after.is_some_and(|it| it.value["sops"].is_object()),
         })
     };
     let mut changes: Vec<_> = keys.into_iter().filter_map(change).collect();

@@ -63,9 +63,8 @@ pub(crate) fn mark_new_owners(changes: &mut [ObjectChange], old: &Objects, new: 
 /// Returns a warning for each way in which a mistake in the `changes` would pass all stages. `new` are the objects afterwards.
 pub(crate) fn untried(changes: &[ObjectChange], new: &Objects, helm: &HelmSettings) -> BTreeSet<String> {
     let mut warnings = BTreeSet::new();
-    let is_edited_secret =
-        |it: &ObjectChange| it.action == Effect::Change && it.group.is_empty() && it.kind == "Secret";
-    if !changes.is_empty() && changes.iter().all(is_edited_secret) {
+    let is_secret = |it: &ObjectChange| it.group.is_empty() && it.kind == "Secret";
+    if changes.iter().all(is_secret) && changes.iter().any(|it| it.action == Effect::Change) {
         warnings.insert(
             "only Secrets change, so no Pod restarts and tries them, and a wrong password passes all stages. Change an annotation \
              of the Pods with them"
@@ -111,6 +110,7 @@ mod tests {
         for (before, after, helm, expected) in [
             ("Sops:a:1 Pod:b:1", "Sops:a:2 Pod:b:1", &json!({}), "only Secrets"),
             ("Secret:a:1", "Secret:a:2", &json!({}), "only Secrets"),
+            ("Sops:a:1", "Sops:a:2 Sops:b:1", &json!({}), "only Secrets"),
             ("Sops:a:1 Pod:b:1", "Sops:a:2 Pod:b:2", &json!({}), ""),
             ("Sops:a:1", "Sops:a:1", &json!({}), ""),
             ("Secret:a:1 Pod:b:1", "Sops:a:1 Pod:b:2", &json!({}), "it becomes"),

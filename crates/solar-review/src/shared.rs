@@ -93,6 +93,13 @@ impl Shared {
         for object in objects {
             let Some(role) = claims.role_of(object, &pair.own.namespace) else { continue };
             match clash(pair.other.stay, role, pair.own.settings.helm.take_ownership) {
+                // The neighbour never keeps the Kustomization, whose deletion follows the setting of its new owner.
+                Clash::Harmless if object.is_encrypted && object.role != Role::Kept => {
+                    object.danger = Some(format!(
+                        "if Release {other} has it encrypted, too, it is deleted when the change of that Release arrives \
+                         later: add Secret to spec.helm.keep here"
+                    ));
+                }
                 Clash::Harmless => {}
                 Clash::Overwritten => {
                     object.danger =

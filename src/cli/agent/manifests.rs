@@ -37,10 +37,8 @@ tolerations, the node selector and the roles of --agent-may-read. Only --read-on
 {{- $readOnly = or $readOnly (has "--read-only" (.args | default list)) }}
 {{- end }}
 "#;
-const PULL_SECRETS: &str = "{{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{ toJson . }}
-{{- end }}
-";
+/// Also an empty list is printed. If the field left the chart, Helm would delete all of it, with the entry from `connect`.
+const PULL_SECRETS: &str = "      imagePullSecrets: {{ .Values.imagePullSecrets | default list | toJson }}\n";
 
 /// What differs between the objects for one cluster and the chart for all.
 struct Parts<'a> {

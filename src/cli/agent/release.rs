@@ -43,8 +43,8 @@ pub fn run(args: &AgentReleaseArgs) -> Result<(), String> {
         "# `solar-controller agent-release` replaces this chart. Make your changes in the Release.\n\
          apiVersion: v2\nname: {NAME}\nversion: 1.0.0\n"
     );
-    let named = format!("\nname: {NAME}\n");
-    if read(&chart.join("Chart.yaml"))?.is_some_and(|it| !it.contains(&named)) {
+    let named = format!("name: {NAME}");
+    if read(&chart.join("Chart.yaml"))?.is_some_and(|it| !it.lines().any(|line| line == named)) {
         return Err(format!("{} has another chart: choose another --output-dir", chart.display()));
     }
     let file = args.output_dir.join("release.yaml");

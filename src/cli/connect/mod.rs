@@ -349,6 +349,15 @@ impl Job<'_> {
                 ));
             }
             let copy_name = checks::name_on_cluster(name, &config, registries)?;
+            // The recipe for a new pull password delivers such a Secret. Kubernetes would refuse the copy, and so end a repair.
+            let present = self.cluster.get::<Secret>(&copy_name).await?.unwrap_or_default();
+            let present_config = present.data.as_ref().and_then(|it| it.get(DOCKER_CONFIG));
+            if present.immutable == Some(true) && present_config != data.get(DOCKER_CONFIG) {
+                warning(&format!(
+                    "Secret {copy_name} on the cluster is immutable, so it stays as it is, although Secret {name} differs"
+                ));
+                continue;
+            }
             let copy = json!({
                 "apiVersion": "v1",
                 "kind": "Secret",

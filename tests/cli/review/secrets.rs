@@ -44,3 +44,21 @@ fn a_plan_names_the_entries_that_change_and_the_danger_of_a_new_owner() {
     );
     plan(&repository, "--render").is(2, &["Secret", "db", "fleet/other"]);
 }
+
+#[test]
+fn an_encrypted_secret_only_moves_safely_if_both_releases_keep_it() {
+    let Some((repository, key)) = fleet().zip(Key::new()) else { return };
+    repository.write("app/map.yaml", config_map("settings", "a: b"));
+    repository.write("app/db.yaml", key.encrypt(SECRET));
+    name(&repository, "web", json!({ "decryption": {}, "helm": { "keep": ["Secret"] } }));
+    repository.commit("Begin");
+    repository.write("app/db.yaml", config_map("more", "a: b"));
+    repository.write("other/db.yaml", key.encrypt(SECRET));
+    for (kept, code, text) in [("Namespace", 1, "spec.helm.keep here"), ("Secret", 0, "Secret db")] {
+        let helm = json!({ "takeOwnership": true, "keep": [kept] });
+        let chart = json!({ "url": "file://../other" });
+        let spec = json!({ "chart": chart, "targetNamespace": "web", "decryption": {}, "helm": helm });
+        name(&repository, "other", spec);
+        plan(&repository, "--render --fail-on danger").is(code, &[text]);
+    }
+}

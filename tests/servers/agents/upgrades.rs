@@ -92,6 +92,8 @@ fn the_chart_of_the_agent_keeps_what_connect_has_set_and_connect_keeps_what_the_
     assert_says(connect(""), false, "Updated Deployment solar-agent");
     assert_eq!(pod()["containers"][0]["image"], "old");
 
+    std::fs::write(cluster.path("agent/chart/Chart.yaml"), "name: solar-agent\r\n").unwrap();
+    assert_says(write("new"), true, "Replaced the chart");
     std::fs::write(cluster.path("agent/chart/Chart.yaml"), "apiVersion: v2\nname: shop\n").unwrap();
     assert_says(write("new"), false, "has another chart");
 }
