@@ -97,7 +97,7 @@ pub fn run(args: &ConvertArgs) -> Result<(), String> {
     };
     let conversion = solar_convert::convert(&read(args)?, &options, &Local)?;
     write(&args.output, &conversion.files)?;
-    say(&conversion.report);
+    say(conversion.report.trim_end());
     for file in left_over(&args.output, &args.output, &conversion.files) {
         warning(&format!(
             "{} is from an earlier run, and the steps do not cover it: delete it unless it has moved in",
@@ -129,30 +129,34 @@ fn read(args: &ConvertArgs) -> Result<Vec<Cluster>, String> {
     Ok(clusters.into_values().collect())
 }
 
-/// Reads each kind in the first version that serves it.
+/// Reads each kind in the first version that serves it. Only discovery can show that a kind is not installed.
 async fn list(connection: &Connection, context: &str) -> Result<Cluster, String> {
     let mut cluster = Cluster::new(context);
     let groups = get(connection, "/apis", "the API groups").await?;
-    let groups =
-        groups.and_then(|it| it["groups"].as_array().cloned()).ok_or("it is no API server of Kubernetes")?;
+    let groups = groups["groups"].as_array().ok_or("it is no API server of Kubernetes")?;
     for (group, kind, resource) in KINDS {
+        let what = format!("{resource}.{group}");
         let versions =
             groups.iter().filter(|it| it["name"] == group).filter_map(|it| it["versions"].as_array());
         for version in versions.flatten().filter_map(|it| it["groupVersion"].as_str()) {
-            let (what, path) =
-                (format!("{resource}.{group}"), format!("/apis/{version}/{resource}?limit=200"));
-            let Some(mut page) = get(connection, &path, &what).await? else { continue };
+            let served = get(connection, &format!("/apis/{version}"), &what).await?;
+            if !served["resources"].as_array().is_some_and(|all| all.iter().any(|it| it["name"] == resource))
+            {
+                continue;
+            }
+            let mut token = String::new();
             loop {
+                let path = format!("/apis/{version}/{resource}?limit=200&continue={token}");
+                let mut page = get(connection, &path, &what).await?;
                 for mut object in page["items"].as_array_mut().map(std::mem::take).unwrap_or_default() {
                     (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
                     cluster.add(object)?;
                 }
-                let Some(token) = page["metadata"]["continue"].as_str().filter(|it| !it.is_empty()) else {
+                let next = page["metadata"]["continue"].as_str().unwrap_or_default();
+                token = form_urlencoded::byte_serialize(next.as_bytes()).collect();
+                if token.is_empty() {
                     break;
-                };
-                let token: String = form_urlencoded::byte_serialize(token.as_bytes()).collect();
-                let next = get(connection, &format!("{path}&continue={token}"), &what).await?;
-                page = next.ok_or_else(|| format!("the list of {what} is cut off"))?;
+                }
             }
             break;
         }
@@ -160,15 +164,11 @@ async fn list(connection: &Connection, context: &str) -> Result<Cluster, String>
     Ok(cluster)
 }
 
-/// Returns `None` if the API server does not have `path`.
-async fn get(connection: &Connection, path: &str, what: &str) -> Result<Option<Value>, String> {
+async fn get(connection: &Connection, path: &str, what: &str) -> Result<Value, String> {
     let request = http::Request::get(path).body(Vec::new()).map_err(|error| error.to_string())?;
     let response = tokio::time::timeout(TIMEOUT, connection.client.request::<Value>(request)).await;
-    match response.map_or(Err(Problem::TimedOut(TIMEOUT)), |it| it.map_err(Problem::from)) {
-        Ok(found) => Ok(Some(found)),
-        Err(Problem::NotFound) => Ok(None),
-        Err(problem) => Err(explain(what, &connection.url, &problem)),
-    }
+    let response = response.map_or(Err(Problem::TimedOut(TIMEOUT)), |it| it.map_err(Problem::from));
+    response.map_err(|problem| explain(what, &connection.url, &problem))
 }
 
 /// Writes all `files`, or none if one would replace the user's text.

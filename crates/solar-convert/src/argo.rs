@@ -330,7 +330,7 @@ fn manifests(
         );
     }
     application.spec["chart"]["variableSyntax"] = json!("Plain");
-    overlay::set_content(application, folder, &scan, added, components);
+    overlay::set_content(application, folder, &scan, added, components, |_| false);
     if scan.has(Sign::HelmHook) {
         application.note("For Helm this is a first installation, so the install hooks of the chart run");
     }

@@ -119,12 +119,11 @@ impl Cluster {
         if [&name, &namespace].iter().any(|it| it.starts_with('-') || it.contains(char::is_control)) {
             return Err(format!("no {kind} can be named {namespace:?}/{name:?}"));
         }
-        let [mut metadata, spec, status] = ["metadata", "spec", "status"].map(|it| object[it].take());
+        let [mut metadata, spec, mut status] = ["metadata", "spec", "status"].map(|it| object[it].take());
         if !spec.is_object() {
             return Err(format!("{kind} {namespace}/{name} has no spec"));
         }
-        // They are most of an object.
-        metadata["managedFields"].take();
+        trim(&mut metadata, &mut status);
         let key = [kind.clone(), namespace.clone(), name.clone()];
         match self.objects.insert(key, Object { group, kind, namespace, name, metadata, spec, status }) {
             Some(twin) => {
@@ -152,6 +151,23 @@ impl Cluster {
     /// Returns the namespace in which `connect` has put its objects, or will by default.
     pub(crate) fn flux_namespace(&self) -> &str {
         self.objects().find(|it| is_bootstrap(it)).map_or("flux-system", |it| &it.namespace)
+    }
+}
+
+/// Drops what no decision reads, which is most of an object.
+fn trim(metadata: &mut Value, status: &mut Value) {
+    const LAST_APPLIED: &str = "/annotations/kubectl.kubernetes.io~1last-applied-configuration";
+    for path in ["/managedFields", LAST_APPLIED] {
+        metadata.pointer_mut(path).map(Value::take);
+    }
+    for path in ["/sync/comparedTo", "/operationState/operation", "/operationState/syncResult/source"] {
+        status.pointer_mut(path).map(Value::take);
+    }
+    if let Some(Value::Array(history)) = status.get_mut("history") {
+        history.truncate(1);
+    }
+    if let Some(Value::Array(conditions)) = status.get_mut("conditions") {
+        conditions.retain(|it| it["status"] == "False");
     }
 }
 

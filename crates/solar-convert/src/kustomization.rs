@@ -3,6 +3,7 @@
 use std::rc::Rc;
 
 use serde_json::{Value, json};
+use solar_build::input::documents;
 
 use crate::application::{Application, Content, Fate, Kind};
 use crate::checkout::Checkouts;
@@ -91,7 +92,7 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     }
     let removed = removed_kinds(application);
     let mut patches = overlay::flux_patches(spec);
-    patches.retain(|it| !removed.iter().any(|(_, kind)| it["target"]["kind"] == **kind));
+    patches.retain(|it| !removed.iter().any(|(_, kind)| patched_kind(it) == **kind));
     patches.extend(overlay::metadata_patch(&spec["commonMetadata"]));
     for (group, kind) in &removed {
         let patch = format!("$patch: delete\napiVersion: {group}/v1\nkind: {kind}\nmetadata:\n  name: any\n");
@@ -101,7 +102,8 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     if !removed.is_empty() {
         application.note("Its overlay leaves out the applications that it has created, and the sources of their charts. Those sources stay on the cluster");
     }
-    overlay::set_content(application, &folder, &scan, added, components);
+    let is_removed = |it: &Entry| removed.iter().any(|(group, kind)| (group, kind) == (&it.group, &it.kind));
+    overlay::set_content(application, &folder, &scan, added, components, is_removed);
     if scan.kustomization.is_null() {
         let is_listed = matches!(application.content, Some(Content::Overlay(_)));
         if sources::has_ignore_rules(application, &spec["sourceRef"])
@@ -116,6 +118,14 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
         application.set_aside("An object with the annotation helm.sh/hook would become a hook, which Helm deletes and creates again. Remove the annotation");
     }
     application.scan = Some(scan);
+}
+
+/// Returns the kind that the target of a patch names, or else the patch itself.
+fn patched_kind(patch: &Value) -> Value {
+    match documents(text(&patch["patch"])).as_deref() {
+        Ok([only]) if patch["target"].is_null() => only["kind"].clone(),
+        _ => patch["target"]["kind"].clone(),
+    }
 }
 
 /// Returns the groups and kinds that the Release must not deliver, because other Releases take their place.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::application::{Application, Content};
 use crate::checkout::{Checkouts, inside, relative};
 use crate::json::{is_set, items, put, text};
-use crate::scan::{Scan, Sign};
+use crate::scan::{Entry, Scan, Sign};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Overlay {
@@ -51,12 +51,14 @@ pub(crate) fn components(
 }
 
 /// Sets the content to `folder` with the kustomize `fields` and `components`. Without any, no overlay is needed.
+/// The overlay lists no file whose objects are all removed, so that the user can delete it.
 pub(crate) fn set_content(
     application: &mut Application<'_>,
     folder: &Path,
     scan: &Scan,
     fields: Value,
     components: Vec<PathBuf>,
+    is_removed: impl Fn(&Entry) -> bool,
 ) {
     let is_plain = scan.kustomization.is_null();
     if !is_set(&fields) && components.is_empty() && !scan.has(Sign::OtherFiles) {
@@ -72,7 +74,11 @@ pub(crate) fn set_content(
     if is_plain {
         application.note("Its overlay lists the files of the folder. Add each new file there");
     }
-    let resources = if is_plain { scan.resources.clone() } else { vec![folder.to_owned()] };
+    let needed = scan
+        .resources
+        .iter()
+        .filter(|it| it.1.is_empty() || !scan.entries[it.1.clone()].iter().all(&is_removed));
+    let resources = if is_plain { needed.map(|it| it.0.clone()).collect() } else { vec![folder.to_owned()] };
     application.content = Some(Content::Overlay(Overlay { resources, components, fields }));
 }
 

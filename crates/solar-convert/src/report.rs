@@ -17,7 +17,7 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
     for (fate, why) in [
         (Fate::Retires, "They only create applications that move, and are deleted with them"),
         (Fate::Creates, "They only create applications or sources, and stay"),
-        (Fate::IsFlux, "They install Flux, and stay"),
+        (Fate::IsFlux, "They are Flux itself or its root, and stay"),
     ] {
         left_out.entry(why).or_default().extend(with(fate).map(|it| it.object.title()));
     }

@@ -1,6 +1,7 @@
 //! Looks through the files of a folder for what the live objects do not tell. It builds nothing, and fetches nothing.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -78,8 +79,8 @@ pub(crate) struct Scan {
     pub signs: BTreeSet<Sign>,
     /// The folder's own kustomization, or null.
     pub kustomization: Value,
-    /// Without a kustomization: the files and folders that the old tool applies.
-    pub resources: Vec<PathBuf>,
+    /// Without a kustomization: the files and folders that the old tool applies, each with its part of `entries`.
+    pub resources: Vec<(PathBuf, Range<usize>)>,
     /// The kinds and names of the objects with a variable, and of those that SOPS has encrypted.
     pub substituted: BTreeSet<[String; 2]>,
     pub encrypted: BTreeSet<[String; 2]>,
@@ -246,11 +247,12 @@ impl Walk<'_> {
     fn plain(&mut self, folder: &Path, reader: Reader, is_read: bool) {
         for (name, is_folder) in self.disk.list(folder).unwrap_or_default() {
             let (path, is_hidden) = (folder.join(&name), name.starts_with('.'));
+            let first = self.entries.len();
             if is_folder && [".git", ".github", ".circleci"].contains(&&*name) {
                 continue;
             }
             if is_folder && reader == Reader::Flux && self.kustomization(&path).is_some() {
-                self.scan.resources.push(path);
+                self.scan.resources.push((path, first..self.entries.len()));
                 self.sign_if(true, Sign::OtherFiles);
             } else if is_folder {
                 let before = self.scan.resources.len();
@@ -267,7 +269,7 @@ impl Walk<'_> {
                 if is_applied {
                     let is_valid = self.manifests(&path, false);
                     self.sign_if(!is_valid, Sign::Incomplete);
-                    self.scan.resources.push(path);
+                    self.scan.resources.push((path, first..self.entries.len()));
                 }
             } else {
                 self.sign_if(is_read && has_extension(&name, &["jsonnet"]), Sign::ArgoProgram);

@@ -139,7 +139,7 @@ pub(crate) fn set_registry(application: &mut Application<'_>, source: &Object) {
     let host = text(&spec["hostname"]).to_owned();
     if is_set(&access) || without_login(url) != url {
         application.note(format!(
-            "The controller needs its own access to {host}. Add `solarSecretRef` to that Registry"
+            "The controller needs its own access to {host}, so that Registry needs `solarSecretRef`"
         ));
     }
     if url.starts_with("oci://") {

@@ -147,7 +147,9 @@ fn family(web: Value) -> Outcome {
         helm_release("web", web),
     ];
     let files = ["root/a.yaml", "web/a.yaml", "base/a.yaml"].map(|it| (it, CONFIG_MAP));
-    Outcome::of(&[("prod", cluster(&objects))], &files)
+    let old =
+        ("web/old.yaml", "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web}");
+    Outcome::of(&[("prod", cluster(&objects))], &[&files[..], &[old]].concat())
 }
 
 #[test]
@@ -155,6 +157,7 @@ fn parents_stop_first_and_resume_last_and_no_helm_release_is_delivered_twice() {
     let outcome = family(json!({}));
     let overlay = &outcome.documents("releases/web-manifests/kustomization.yaml")[0];
     assert_eq!(overlay["patches"][0]["target"]["kind"], "HelmRelease");
+    assert_eq!(overlay["resources"], json!(["../../../web/a.yaml"]));
     assert_eq!(outcome.spec("web-manifests")["helm"]["releaseName"], "web-manifests");
     assert_eq!(outcome.spec("web")["dependsOn"], json!([{ "name": "base" }]));
     outcome.assert_says(&[
