@@ -2,6 +2,7 @@
 
 mod apply;
 mod chart;
+mod convert;
 mod discovery;
 mod flux;
 mod folders;
