@@ -152,6 +152,9 @@ fn settings(application: &mut Application<'_>) {
         );
     } else if automated.is_none() {
         application.note("It was synced by hand. The Release delivers each change that you apply");
+    } else if object.status["sync"]["status"] == "OutOfSync" {
+        let what = "It is out of sync. The Release undoes the changes on the cluster, which may restart Pods";
+        application.doubts.insert(what.to_owned());
     }
     for option in items(&policy["syncOptions"]).iter().map(text) {
         match option.split_once('=').unwrap_or((option, "")) {
@@ -273,7 +276,8 @@ fn values_file(
             application.or_aside(inside(&root, &root, rest))
         }
         (None, Some((root, folder))) if is_plain(file) => application.or_aside(inside(root, folder, file)),
-        (None, None) if file == "values.yaml" => None,
+        // After another file, the chart's own values would win over that one.
+        (None, None) if file == "values.yaml" && application.values_files.is_empty() => None,
         _ => {
             let file = crate::checkout::without_login(file);
             application.set_aside(format!(

@@ -122,11 +122,12 @@ pub(crate) fn reach(start: usize, next: impl Fn(usize) -> Vec<usize>) -> BTreeSe
 /// Sets each `fate`. An application only goes if all that it creates goes.
 pub(crate) fn decide(all: &mut [Application<'_>], accepted: &BTreeSet<String>) {
     set_aside_for_shared_objects(all);
+    set_aside_for_shared_releases(all);
     for at in 0..all.len() {
         if ancestors(all, at).iter().any(|it| all[*it].fate == Fate::IsOurs) {
             all[at].fate = Fate::IsOurs;
         }
-        let may_hold_secrets = all[at].parents.iter().any(|it| may_insert_secrets(&all[*it], &all[at]));
+        let may_hold_secrets = may_hold_secrets(all, at, &[]);
         let application = &mut all[at];
         if application.fate != Fate::Moves {
             continue;
@@ -184,6 +185,22 @@ fn set_aside_for_shared_objects(all: &mut [Application<'_>]) {
     }
 }
 
+/// Argo CD lets Applications share a release name, because it stores no Helm release. Here one would replace the other.
+fn set_aside_for_shared_releases(all: &mut [Application<'_>]) {
+    let mut users = BTreeMap::<_, Vec<usize>>::new();
+    for (at, it) in all.iter().enumerate().filter(|it| it.1.content.is_some()) {
+        let names = ["storageNamespace", "releaseName"].map(|key| text(&it.spec["helm"][key]).to_owned());
+        users.entry((it.target.clone(), names)).or_default().push(at);
+    }
+    for ((_, [namespace, name]), sharing) in users.into_iter().filter(|it| it.1.len() > 1) {
+        for at in sharing {
+            all[at].set_aside(format!(
+                "Another application also needs the Helm release {namespace}/{name}. Give one another `helm.storageNamespace`"
+            ));
+        }
+    }
+}
+
 /// Returns the fate of an application whose children all go.
 fn own_fate(application: &mut Application<'_>) -> Fate {
     let entries = &application.entries;
@@ -222,10 +239,18 @@ fn other_creator(application: &Application<'_>) -> Option<String> {
     owner.map(|it| text(&it["kind"])).or(set).map(str::to_owned)
 }
 
+/// Returns whether a password may have reached the spec of `at`, also through several parents. `below` ends cycles.
+fn may_hold_secrets(all: &[Application<'_>], at: usize, below: &[usize]) -> bool {
+    let path = [below, &[at]].concat();
+    let mut parents = all[at].parents.iter().filter(|it| !path.contains(it));
+    parents.any(|it| may_insert_secrets(&all[*it], &all[at], may_hold_secrets(all, *it, &path)))
+}
+
 /// Returns whether `parent` may have put decrypted text, or variables from a Secret, into the spec of `child`.
-fn may_insert_secrets(parent: &Application<'_>, child: &Application<'_>) -> bool {
+fn may_insert_secrets(parent: &Application<'_>, child: &Application<'_>, holds_secrets: bool) -> bool {
     let spec = &parent.object.spec;
-    let substitutes = items(&spec["postBuild"]["substituteFrom"]).iter().any(|it| it["kind"] == "Secret");
+    let mut read = items(&spec["postBuild"]["substituteFrom"]).iter().chain(items(&spec["valuesFrom"]));
+    let substitutes = holds_secrets || read.any(|it| it["kind"] == "Secret");
     let decrypts = is_set(&spec["decryption"]);
     if !substitutes && !decrypts {
         return false;

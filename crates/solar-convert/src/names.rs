@@ -74,6 +74,12 @@ fn stem<'a>(application: &Application<'a>) -> &'a str {
 
 /// Sets each `name`, and the name of the Helm release where there is none yet.
 pub(crate) fn assign(all: &mut [Application<'_>]) {
+    // The names of Helm releases, also of those that have moved in already.
+    let mut used: BTreeSet<_> = all
+        .iter()
+        .flat_map(|it| [&it.spec["helm"], &it.object.spec])
+        .map(|it| text(&it["releaseName"]).to_owned())
+        .collect();
     let mut by_stem = BTreeMap::<_, Vec<usize>>::new();
     for (at, it) in all.iter().enumerate() {
         by_stem.entry((it.kind, stem(it), &it.object.namespace)).or_default().push(at);
@@ -105,9 +111,12 @@ pub(crate) fn assign(all: &mut [Application<'_>]) {
             wishes.push(format!("{name}-{}", &digest(name)[..8]));
         }
         let name = take(&mut taken, &wishes);
+        // No object shows a release of plain Helm, which often has the name of the manifests beside it.
+        let wish = format!("{}-manifests", name.trim_end_matches("-manifests"));
+        let release = is_new.then(|| take(&mut used, &[wish]));
         for at in members {
             if all[at].spec["helm"]["releaseName"].is_null() {
-                all[at].helm("releaseName", &*name);
+                all[at].helm("releaseName", release.as_deref());
             }
             all[at].name.clone_from(&name);
         }

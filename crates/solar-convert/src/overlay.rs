@@ -87,6 +87,8 @@ pub(crate) fn set_content(
 fn clashes(own: &Value, added: &Value, has_components: bool) -> Vec<&'static str> {
     let patches = added["patches"].to_string().to_lowercase();
     let patches_touch = |word: &str| is_set(&added["patches"]) && patches.contains(word);
+    // A JSON patch that names a whole map would drop what the kustomization has put into it.
+    let replaces = |map: &str| patches.split(map).skip(1).any(|rest| !rest.starts_with('/'));
     let only_tag = |it: &Value| is_set(&it["newTag"]) && !is_set(&it["newName"]) && !is_set(&it["digest"]);
     let images_meet = items(&own["images"]).iter().any(|old| {
         let meets = |new: &Value| {
@@ -101,9 +103,9 @@ fn clashes(own: &Value, added: &Value, has_components: bool) -> Vec<&'static str
         ("nameSuffix", has_components || is_set(&added["nameSuffix"])),
         ("images", has_components || images_meet || patches_touch("image")),
         ("replicas", has_components || patches_touch("replicas")),
-        ("labels", has_components),
-        ("commonLabels", has_components),
-        ("commonAnnotations", has_components),
+        ("labels", has_components || replaces("/labels")),
+        ("commonLabels", has_components || replaces("/labels")),
+        ("commonAnnotations", has_components || replaces("/annotations")),
         ("patches", has_components),
         ("patchesStrategicMerge", has_components),
         ("patchesJson6902", has_components),
@@ -143,7 +145,11 @@ mod tests {
     #[test]
     fn an_overlay_clashes_where_the_order_of_kustomize_matters() {
         let tag = |tag: &str| json!({ "images": [{ "name": "web", "newTag": tag }] });
+        let common = || json!({ "commonAnnotations": { "a": "b" } });
+        let add = |path: &str| json!({ "patches": [{ "patch": format!("- op: add\n  path: {path}\n") }] });
         for (own, added, has_components, expected) in [
+            (common(), add("/metadata/annotations"), false, "commonAnnotations"),
+            (common(), add("/metadata/annotations/c"), false, ""),
             (json!({ "namespace": "a" }), json!({ "namespace": "b" }), true, ""),
             (json!({ "namespace": "a" }), json!({}), true, "namespace"),
             (json!({ "namePrefix": "a" }), json!({ "namePrefix": "b" }), false, "namePrefix"),

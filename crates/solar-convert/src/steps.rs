@@ -113,7 +113,7 @@ pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
             deleted.iter().map(delete).collect(),
         ),
         (
-            "Edit git, and push. Keep each Namespace, and each folder that a Release or its overlay names",
+            "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. Keep each Namespace, and each folder that a Release or its overlay names",
             edits(all, &staying),
         ),
         (
@@ -156,7 +156,10 @@ fn protect(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
             .filter(|it| it.name.starts_with(|it: char| it.is_ascii_alphanumeric()))
             .map(|it| word(&it.name))
             .collect();
-        if names.len() < found.count() || parent.destination != parent.home.name && !names.is_empty() {
+        // Older versions of Flux record no objects for a HelmRelease.
+        let is_unknown = parent.entries.is_empty() && parent.kind != Kind::ApplicationSet;
+        let is_remote = parent.destination != parent.home.name && !names.is_empty();
+        if is_unknown || is_remote || names.len() < found.count() {
             return Some(advice(&format!(
                 "Annotate each Namespace of {} on {} with {annotation}",
                 parent.object.title(),
@@ -193,6 +196,15 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
             let edit =
                 format!("From {}{}, remove {children}", parent.object.title(), path.unwrap_or_default());
             edits.entry(edit).or_default().insert(&parent.home.name);
+        }
+    }
+    // Clusters often share a file, and the parent on the other cluster would prune what leaves it.
+    let going: BTreeSet<_> = all.iter().filter(|it| it.fate.goes()).map(|it| it.object.title()).collect();
+    for kept in all.iter().filter(|it| !it.fate.goes() && !it.parents.is_empty()) {
+        let title = kept.object.title();
+        if going.contains(&title) {
+            let edit = format!("Keep {title} in git for the clusters where it stays, or they uninstall it");
+            edits.entry(edit).or_default().insert(&kept.home.name);
         }
     }
     for (waiting, named) in all.iter().zip(order::dependencies(all)).filter(|it| !it.0.fate.goes()) {
@@ -232,11 +244,17 @@ fn resume(all: &[Application<'_>], at: usize, options: &Options) -> Vec<String> 
         _ => return Vec::new(),
     };
     let resume = patch(&own, &content);
+    let (title, mut lines) = (object.title(), Vec::new());
+    // Its own parent is still stopped, so its spec is the old one, which may list the children.
+    if !parent.parents.is_empty() && parent.children.iter().any(|it| all[*it].fate.goes()) {
+        lines.push(advice(&format!(
+            "If you have edited the spec of {title}, such as its values, first make that edit on {context}, too"
+        )));
+    }
     let Some(fetched) = &parent.fetched else {
-        return vec![
-            advice(&format!("Wait until the source of {} on {context} has your edit. Then:", object.title())),
-            command(&resume),
-        ];
+        lines.push(advice(&format!("Wait until the source of {title} on {context} has your edit. Then:")));
+        lines.push(command(&resume));
+        return lines;
     };
     let commit =
         format!("\"$(git -C {} rev-parse HEAD)\"", word(&relative(&options.directory, &fetched.root)));
@@ -246,5 +264,7 @@ fn resume(all: &[Application<'_>], at: usize, options: &Options) -> Vec<String> 
     let has_edit = parent.children.iter().any(|it| all[*it].fate.goes()) && !seen.is_empty();
     let guard = if has_edit { format!("test {commit} != {} && ", word(seen)) } else { String::new() };
     let source = arguments(context, &[fetched.object]);
-    vec![command(&format!("{guard}kubectl wait {source} {condition}{commit} --timeout=15m && {resume}"))]
+    let wait = format!("kubectl wait {source} {condition}{commit} --timeout=15m");
+    lines.push(command(&format!("{guard}{wait} && {resume}")));
+    lines
 }

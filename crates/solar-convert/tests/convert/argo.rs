@@ -93,6 +93,14 @@ fn what_only_argo_cd_can_do_sets_an_application_aside() {
 }
 
 #[test]
+fn two_applications_cannot_share_a_helm_release() {
+    let source = json!({ "helm": { "releaseName": "shop" } });
+    let objects = ["a", "b"].map(|it| application(it, source.clone(), json!({})));
+    Outcome::of(&[("prod", objects.into())], &[CHART, ("shop/templates/a.yaml", CONFIG_MAP)])
+        .assert_aside("a", "also needs the Helm release shop/shop");
+}
+
+#[test]
 fn subfolders_stay_out_unless_argo_cd_has_read_them() {
     let files = [("shop/a.yaml", CONFIG_MAP), ("shop/old/b.yaml", CONFIG_MAP)];
     let convert =
@@ -105,6 +113,14 @@ fn subfolders_stay_out_unless_argo_cd_has_read_them() {
         convert(json!({})).documents("releases/shop/kustomization.yaml")[0]["resources"],
         json!(["../../../shop/a.yaml"])
     );
+}
+
+#[test]
+fn changes_on_the_cluster_that_argo_cd_has_left_alone_are_named() {
+    let mut shop = application("shop", json!({}), json!({ "syncPolicy": { "automated": {} } }));
+    shop["status"] = json!({ "sync": { "status": "OutOfSync" } });
+    Outcome::of(&[("prod", vec![shop])], &[("shop/a.yaml", CONFIG_MAP)])
+        .assert_says(&["It is out of sync", "1 converted"]);
 }
 
 #[test]

@@ -159,6 +159,7 @@ fn parents_stop_first_and_resume_last_and_no_helm_release_is_delivered_twice() {
     assert_eq!(overlay["patches"][0]["target"]["kind"], "HelmRelease");
     assert_eq!(overlay["resources"], json!(["../../../web/a.yaml"]));
     assert_eq!(outcome.spec("web-manifests")["helm"]["releaseName"], "web-manifests");
+    assert_eq!(outcome.spec("base")["helm"]["releaseName"], "base-manifests");
     assert_eq!(outcome.spec("web")["dependsOn"], json!([{ "name": "base" }]));
     outcome.assert_says(&[
         "kubectl label targets.solar.opendefense.cloud prod -n fleet cluster=prod",
@@ -185,6 +186,17 @@ fn a_parent_stays_with_a_child_that_stays_and_must_not_wait_for_what_is_deleted(
 }
 
 #[test]
+fn a_file_must_stay_for_the_cluster_on_which_its_application_stays() {
+    let with_web = |more| cluster(&[kustomization("root", json!({}), &[WEB]), helm_release("web", more)]);
+    let clusters = [("prod", with_web(json!({ "suspend": true }))), ("test", with_web(json!({})))];
+    Outcome::of(&clusters, &[("root/a.yaml", CONFIG_MAP)]).assert_says(&[
+        "remove HelmRelease flux-system/web (test)",
+        "Keep HelmRelease flux-system/web in git",
+        "uninstall it (prod)",
+    ]);
+}
+
+#[test]
 fn a_password_that_a_parent_has_put_into_a_spec_is_never_written() {
     let manifest = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: web}\n";
     let from_secret = json!({ "postBuild": { "substituteFrom": [{ "kind": "Secret", "name": "a" }] } });
@@ -206,6 +218,19 @@ fn a_password_that_a_parent_has_put_into_a_spec_is_never_written() {
 }
 
 #[test]
+fn a_parent_below_another_needs_its_edited_spec_before_it_is_resumed() {
+    let mut web = helm_release("web", json!({}));
+    web["metadata"]["labels"] = json!({ "helm.toolkit.fluxcd.io/name": "apps" });
+    let root = kustomization("root", json!({}), &["apps_helm.toolkit.fluxcd.io_HelmRelease"]);
+    let objects = [root, helm_release("apps", json!({})), web];
+    Outcome::of(&[("prod", cluster(&objects))], &[("root/a.yaml", CONFIG_MAP)]).assert_says(&[
+        "Resume the parents",
+        "If you have edited the spec of HelmRelease flux-system/apps",
+        "patch helmreleases.helm.toolkit.fluxcd.io apps ",
+    ]);
+}
+
+#[test]
 fn one_folder_stands_for_one_branch_and_another_commit_is_named() {
     let shop = |branch: &str, commit: &str| {
         let mut objects = cluster(&[kustomization("shop", json!({}), &[])]);
@@ -221,6 +246,19 @@ fn one_folder_stands_for_one_branch_and_another_commit_is_named() {
         "--repository 'https://git.example.com/platform#next=sources/platform-next'",
         "The cluster has the commit 0ld, but the folder . has c0ffee",
     ]);
+}
+
+#[test]
+fn a_password_that_a_chart_has_passed_down_is_never_written() {
+    let child = |name: &str, parent: &str| {
+        let mut child = helm_release(name, json!({ "values": { "a": "hunter2" } }));
+        child["metadata"]["labels"] = json!({ "helm.toolkit.fluxcd.io/name": parent });
+        child
+    };
+    let root = helm_release("root", json!({ "valuesFrom": [{ "kind": "Secret", "name": "a" }] }));
+    let objects = [root, child("apps", "root"), child("web", "apps")];
+    let outcome = Outcome::of(&[("prod", cluster(&objects))], &[]);
+    assert!(!outcome.files.values().any(|it| it.contains("hunter2")));
 }
 
 #[test]
