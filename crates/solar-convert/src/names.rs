@@ -100,7 +100,12 @@ pub(crate) fn assign(all: &mut [Application<'_>]) {
     }
     let releases: BTreeSet<_> =
         all.iter().map(|it| text(&it.spec["helm"]["releaseName"]).to_owned()).collect();
-    let mut taken = BTreeSet::new();
+    // A Release that has moved in earlier would be replaced by another application with its name.
+    let mut taken: BTreeSet<_> = all
+        .iter()
+        .filter_map(|it| it.object.metadata["annotations"]["solar.opendefense.cloud/release"].as_str())
+        .map(str::to_owned)
+        .collect();
     for ((kind, name, namespace, _), members) in groups {
         let is_new = members.iter().any(|it| all[*it].spec["helm"]["releaseName"].is_null());
         let mut wishes = vec![name.to_owned(), format!("{namespace}-{name}")];

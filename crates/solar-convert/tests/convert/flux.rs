@@ -268,3 +268,12 @@ fn an_object_that_two_applications_apply_is_named() {
         Outcome::of(&[("prod", cluster(&objects))], &[("a/a.yaml", CONFIG_MAP), ("b/a.yaml", CONFIG_MAP)]);
     outcome.assert_aside("a", "Kustomization flux-system/b also applies its ConfigMap settings");
 }
+
+#[test]
+fn a_later_run_leaves_its_name_to_a_release_that_has_moved_in() {
+    let mut moved = helm_release("bootstrap-web", json!({}));
+    moved["metadata"]["annotations"] = json!({ "solar.opendefense.cloud/release": "web" });
+    let objects = [moved, kustomization("web", json!({}), &[])];
+    let outcome = Outcome::of(&[("prod", cluster(&objects))], &[("web/a.yaml", CONFIG_MAP)]);
+    assert_eq!(outcome.spec("web-manifests")["uniqueName"], "web-manifests");
+}
