@@ -99,26 +99,19 @@ fn a_link_in_the_output_is_not_followed() {
 fn applications_are_read_from_a_context_unless_the_permission_is_missing() {
     let Some(kubectl) = test_bed::tool("kubectl") else { return };
     let Some(cluster) = Cluster::builder().user("guest", &[]).start() else { return };
-    let schema =
-        json!({ "openAPIV3Schema": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } });
-    let crd = json!({
-        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": { "name": "applications.argoproj.io" },
-        "spec": {
-            "group": "argoproj.io", "scope": "Namespaced", "names": { "kind": "Application", "plural": "applications" },
-            "versions": [{ "name": "v1alpha1", "served": true, "storage": true, "schema": schema }],
-        },
-    });
+    let crd = test_bed::optional_tool("application-crd.yaml").expect("`make tools` provides it");
+    let crd = fs::read_to_string(crd).unwrap();
     let application = |number: u32| {
         let source =
             json!({ "repoURL": "registry.example.com/charts", "chart": "web", "targetRevision": "1.0.0" });
         let metadata = json!({ "name": format!("web-{number}"), "namespace": "default" });
-        json!({ "apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": metadata, "spec": { "source": source } })
+        json!({ "apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": metadata, "spec": { "source": source, "project": "default", "destination": { "server": "https://kubernetes.default.svc" } } })
     };
     // More than one page.
     let list =
         json!({ "apiVersion": "v1", "kind": "List", "items": (0..201).map(application).collect::<Value>() });
-    let folder = folder_with(&[("crd.json", &crd.to_string()), ("list.json", &list.to_string())]);
-    for line in ["create -f crd.json", "wait --for=condition=Established -f crd.json", "create -f list.json"]
+    let folder = folder_with(&[("crd.yaml", &crd), ("list.json", &list.to_string())]);
+    for line in ["create -f crd.yaml", "wait --for=condition=Established -f crd.yaml", "create -f list.json"]
     {
         let mut command = std::process::Command::new(&kubectl);
         command.current_dir(&folder).env("HOME", folder.path()).env("KUBECONFIG", cluster.kubeconfig(ADMIN));

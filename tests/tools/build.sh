@@ -13,7 +13,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 # Each module has one folder, named after the hash of its go.mod. Programs in it are always complete.
-MODULES=(etcd kubernetes registry flux crds crane oauth2-proxy kustomize)
+MODULES=(etcd kubernetes registry flux crds argo-cd crane oauth2-proxy kustomize)
 # Without HOME, the shell looks up the home directory; Go needs the variable, too.
 [ -n "${HOME:-}" ] || { unset HOME && export HOME=~; }
 cache=${SOLAR_TOOLS_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/solar-controller/tools}
@@ -48,6 +48,7 @@ parts_of() { # module
     registry) echo helm registry ;;
     flux) echo source-controller source-controller-crds kustomize-controller kustomize-controller-crds sops age-keygen ;;
     crds) echo helm-controller-crds ;;
+    argo-cd) echo application-crd.yaml ;;
     crane | oauth2-proxy | kustomize) echo "$1" ;;
     esac
 }
@@ -108,6 +109,11 @@ make_part() { # part target
         local source
         source=$(source_of "github.com/fluxcd/${1%-crds}")
         mkdir "$2" && cp "$source"/config/crd/bases/*.yaml "$2" && chmod -R u+w "$2"
+        ;;
+    application-crd.yaml)
+        local source
+        source=$(source_of github.com/argoproj/argo-cd/v3)
+        install -m 644 "$source/manifests/crds/$1" "$2"
         ;;
     helm-controller-crds)
         # Only the types are a module of their own; the CRD is generated from them.
