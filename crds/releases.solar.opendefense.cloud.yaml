@@ -1030,8 +1030,8 @@ spec:
             properties:
               announced:
                 description: >-
-                  Hashes of the approvals and skips of the current revision that have had their
-                  events.
+                  Hashes of the current revision's approvals and skips, and the last milestones
+                  as JSON, which have all been announced.
                 items:
                   type: string
                 type: array
