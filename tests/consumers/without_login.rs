@@ -195,9 +195,10 @@ impl Team<'_> {
     fn try_a_bad_agent(&self) {
         let before = [CANARY, OTHER].map(|it| self.agents(it));
         self.write_agent(BAD_IMAGE);
+        self.edit("agent/release.yaml", "  helm:\n", "  helm:\n    timeout: 30s\n");
         let said = self.commit("Upgrade to a bad agent", 1);
         assert!(
-            said.contains(CANARY) && said.contains("CrashLoopBackOff"),
+            said.contains(CANARY) && said.contains("exit code 1"),
             "the old agent names the cause: {said}"
         );
         self.until_withdrawn("solar-agent");
@@ -207,6 +208,7 @@ impl Team<'_> {
             1,
             "it has passed the canary"
         );
+        self.edit("agent/release.yaml", "    timeout: 30s\n", "");
         self.write_agent(OLD_IMAGE);
     }
 

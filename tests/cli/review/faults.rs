@@ -113,7 +113,7 @@ fn a_value_from_the_cluster_only_excuses_its_own_field() {
     let Some(repository) = fleet() else { return };
     repository.commit("Begin");
     name(&repository, "web", json!({ "valuesFrom": [{ "kind": "Secret", "name": "a", "targetPath": "a" }] }));
-    for (data, code) in [("", 0), ("data: {port: 80}\n", 2)] {
+    for (data, code) in [("", 1), ("data: {port: 80}\n", 2)] {
         let start = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\nimmutable: {{ .Values.a }}\n";
         chart(&repository, &format!("{start}{data}"));
         plan(&repository, "--render").is(code, &["immutable must be true or false"]);

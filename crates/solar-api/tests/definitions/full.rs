@@ -527,7 +527,7 @@ fn rendering() -> Vec<Full> {
                 "observedAt": "2999-01-02T03:04:05Z",
                 "requestedAt": "2026-01-02T03:04:05Z",
                 "targetUID": "uid",
-                "reporter": "agent",
+                "reporter": "agent", "agentVersion": "0.1.0",
                 "withoutPods": true, "templateVersion": 6, "bootstrapURL": "oci://registry.example/default/bootstrap-t",
                 "verifies": true, "trustedKeys": ["0a1b2c3d4e5f6a7b"], "unpulledImages": ["registry.example/web:1"],
                 "skippedHooks": ["web-1a2b3c4d"],
