@@ -94,7 +94,8 @@ impl Common {
             name: text(&object["metadata"]["name"]).unwrap_or_default(),
             is_deleting: !object["metadata"]["deletionTimestamp"].is_null(),
             is_suspended: object["spec"]["suspend"] == true,
-            editor: editor(object),
+            // `connect` has written that spec, even if a Release sets a field of it, such as the pull Secret.
+            editor: editor(object).filter(|_| object["metadata"]["name"] != BOOTSTRAP),
             stamp: annotation(object, "solar.opendefense.cloud/release-chart"),
             ready: Condition::current(object, "Ready"),
         }

@@ -566,3 +566,13 @@ mod system {
         assert!(second.digest.as_ref().unwrap().starts_with("sha256:15608cef37ea"));
     }
 }
+
+#[test]
+fn a_release_may_set_the_pull_secret_of_the_bootstrap_chart() {
+    let write = |manager, field: &str| json!({ "manager": manager, "fieldsV1": { "f:spec": { field: {} } } });
+    let mut objects = objects_after(&[]);
+    let is_source = |it: &&mut Value| it["kind"] == "OCIRepository" && it["metadata"]["name"] == "bootstrap";
+    objects.iter_mut().find(is_source).unwrap()["metadata"]["managedFields"] =
+        json!([write("helm-controller", "f:secretRef"), write("kubectl", "f:url")]);
+    assert_eq!(report_of(&objects).bootstrap.unwrap().state, Installed);
+}

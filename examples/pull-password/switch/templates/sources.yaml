@@ -3,6 +3,13 @@
 {{- /* It is empty for `plan`, which has no cluster. */}}
 {{- $bootstrap := lookup $api "OCIRepository" .Release.Namespace "bootstrap" | dig "spec" dict }}
 
+{{- /* An agent without this probe is too old, and would report the switch as an edit on the cluster. */}}
+{{- range lookup "apps/v1" "Deployment" .Release.Namespace "solar-agent" | dig "spec" "template" "spec" "containers" list }}
+{{- if and (eq .name "agent") (not .readinessProbe) }}
+{{- fail "Nothing was switched, because the agent of this cluster is too old. Upgrade it first" }}
+{{- end }}
+{{- end }}
+
 {{- /* With a Secret that does not work, the cluster could not fetch the correction either. */}}
 {{- if and $bootstrap (ne (dig "secretRef" "name" "" $bootstrap) $use) }}
 {{- $check := lookup $api "OCIRepository" .Release.Namespace (printf "check-%s" $use) }}
