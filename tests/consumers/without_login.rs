@@ -275,8 +275,12 @@ impl Team<'_> {
     fn remove_the_release_of_the_agent(&self) {
         let before = [CANARY, OTHER].map(|it| self.agents(it));
         let said = self.connect(CANARY, "");
-        assert!(said.contains("A Release delivers the agent") && !said.contains("Deployment"), "{said}");
-        self.run("rm -r git/agent && cd git && solar-controller apply -R -f . -n fleet --push oci://registry.example.com/apps --prune --allow-dirty");
+        assert!(
+            said.contains("A Release delivers the agent") && !said.contains("Deployment solar-agent"),
+            "{said}"
+        );
+        self.run("cd git && rm -r agent && git -c user.name=test -c user.email=test@example.com commit --all --message Remove");
+        self.run("cd git && solar-controller apply -R -f . -n fleet --push oci://registry.example.com/apps --prune");
         self.until("the Release is gone from the clusters", || {
             self.attempt("solar-controller confirm-removal fleet/solar-agent");
             [CANARY, OTHER].iter().all(|it| !self.get(it, "helmreleases").to_string().contains("solar-agent"))
