@@ -25,7 +25,7 @@ fn folders_have_a_default_without_a_home() {
     });
     assert!(output.status.success(), "{}", said(&output));
     let folders = said(&output);
-    assert!(folders.lines().count() == 8 && folders.lines().all(|it| it.starts_with('/')), "{folders}");
+    assert!(folders.lines().count() == 9 && folders.lines().all(|it| it.starts_with('/')), "{folders}");
 }
 
 #[test]
@@ -74,8 +74,9 @@ fn a_missing_helm_controller_is_listed_but_does_not_fail_in_ci() {
         said(&output)
     };
     let programs = test_bed::PROGRAMS.into_iter();
-    let parts: Vec<_> =
-        programs.chain(["kustomize", "source-controller-crds", "helm-controller-crds"]).collect();
+    let others = ["kustomize", "kustomize-controller", "sops", "age-keygen", "application-crd.yaml"];
+    let crds = ["source-controller-crds", "helm-controller-crds", "kustomize-controller-crds"];
+    let parts: Vec<_> = programs.chain(others).chain(crds).collect();
     for module in run("where").lines() {
         for part in &parts {
             install(Path::new(module), part);
