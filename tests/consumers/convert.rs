@@ -218,18 +218,31 @@ impl Team<'_> {
         found
     }
 
-    fn take_the_steps(&self, report: &str) {
-        for line in report.lines() {
+    /// The first edit in git forgets the applications, and a second one removes them.
+    fn take_the_steps(&self, report: &str, convert: &str) {
+        let lines: Vec<_> = report.lines().collect();
+        for (at, line) in lines.iter().enumerate() {
+            let next = || lines[at + 1].strip_prefix("  $ ").unwrap();
             if line.contains(". Resume the parents") {
-                let resume = report.lines().filter_map(|it| it.strip_prefix("  $ ")).next_back().unwrap();
-                assert!(!self.attempt(resume).0, "a parent must not be resumed before the edit");
-                self.run("rm clusters/*/old.yaml clusters/*/namespace.yaml web/podinfo.yaml");
+                assert!(!self.attempt(next()).0, "a parent must not be resumed before the edit");
+                self.run("rm clusters/*/namespace.yaml");
+                self.commit();
+            } else if line.contains(". Delete the old objects") {
+                self.assert_refused(convert, "finish the steps in .steps.txt");
+                let (has_succeeded, printed) = self.attempt(&next().replace("seq 60", "seq 1"));
+                assert!(!has_succeeded && printed.contains("flux-system_cache_"), "{printed}");
+                self.run("rm clusters/*/old.yaml web/podinfo.yaml");
                 self.commit();
             } else if let Some(command) = line.strip_prefix("  $ ") {
                 eprintln!("{command}");
                 self.run(&command.replace(" --wait", " --wait --timeout 5m"));
             }
         }
+    }
+
+    fn assert_refused(&self, line: &str, why: &str) {
+        let (has_succeeded, printed) = self.attempt(line);
+        assert!(!has_succeeded && printed.contains(why), "{printed}");
     }
 }
 
@@ -270,14 +283,16 @@ fn two_clusters_move_in_by_the_printed_steps_and_lose_no_object() {
         }
 
         let flags = format!("--repository {}=. --push {CHARTS} --output fleet", git.url());
-        let report = team.run(&format!("solar-controller convert --context edge-1 --context edge-2 {flags}"));
+        let convert = format!("solar-controller convert --context edge-1 --context edge-2 {flags}");
+        let report = team.run(&convert);
         eprintln!("{report}");
         assert!(report.contains("restart once:\n      podinfo\n"));
         assert!(
             report.contains("Applications: 4 converted, 0 set aside, 1 left out. Releases: 4. Targets: 2.")
         );
         assert!(!report.contains(PASSWORD) && !team.attempt(&format!("grep -r {PASSWORD} fleet")).0);
-        team.take_the_steps(&report);
+        team.take_the_steps(&report, &convert);
+        team.assert_refused(&convert, "has moved in already");
 
         for (cluster, before) in CLUSTERS.into_iter().zip(before) {
             let root = format!("kustomization/root -n {FLUX_NAMESPACE} --context {cluster}");

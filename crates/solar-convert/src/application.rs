@@ -110,6 +110,8 @@ pub(crate) struct Application<'a> {
     pub obstacles: BTreeSet<String>,
     /// What is different once it has moved.
     pub notes: BTreeSet<String>,
+    /// Like `notes`, but only true if it gets a Release.
+    pub release_notes: Vec<&'static str>,
     /// Why its checkouts may differ from what runs. This changes with each commit, so no file has it.
     pub doubts: BTreeSet<String>,
     /// Whether its chart gets another version.
@@ -139,6 +141,7 @@ impl<'a> Application<'a> {
             fetched: None,
             obstacles: BTreeSet::new(),
             notes: BTreeSet::new(),
+            release_notes: Vec::new(),
             doubts: BTreeSet::new(),
             may_restart: false,
             parents: BTreeSet::new(),

@@ -13,6 +13,7 @@ use crate::scan::{Entry, KUSTOMIZATIONS, Reader, Scan, Sign};
 use crate::{Options, fields, overlay, parameters, sources};
 
 const HOOKS: &str = "It has hooks of Argo CD, which Helm would install as ordinary objects. Annotate them with helm.sh/hook instead";
+const FIRST: &str = "For Helm this is a first installation, so the install hooks of the chart run";
 
 /// Returns the sources of an Application. `sources` has precedence.
 pub(crate) fn sources(spec: &Value) -> &[Value] {
@@ -147,11 +148,12 @@ fn settings(application: &mut Application<'_>) {
     let automated = automated(spec);
     let mut prunes = automated.is_some_and(|it| it["prune"] == true);
     if automated.is_none() && object.status["sync"]["status"] == "OutOfSync" {
-        application.set_aside(
-            "It is out of sync, and the Release would apply what nobody has synced. Sync it first",
-        );
+        application
+            .set_aside("It is out of sync, and the Release would apply the pending changes. Sync it first");
     } else if automated.is_none() {
-        application.note("It was synced by hand. The Release delivers each change that you apply");
+        application
+            .release_notes
+            .push("It was synced by hand. The Release delivers each change that you apply");
     } else if object.status["sync"]["status"] == "OutOfSync" {
         let what = "It is out of sync. The Release undoes the changes on the cluster, which may restart Pods";
         application.doubts.insert(what.to_owned());
@@ -220,7 +222,7 @@ fn chart(
     }
     application.helm("releaseName", name);
     application.helm("crds", if helm["skipCrds"] == true { "Skip" } else { "CreateReplace" });
-    application.note("For Helm this is a first installation, so the install hooks of the chart run");
+    application.release_notes.push(FIRST);
     if is_set(&helm["namespace"]) && helm["namespace"] != application.spec["targetNamespace"] {
         application.set_aside(
             "spec.source.helm.namespace differs from its destination. A Release has one namespace for both",
@@ -336,7 +338,7 @@ fn manifests(
     application.spec["chart"]["variableSyntax"] = json!("Plain");
     overlay::set_content(application, folder, &scan, added, components, |_| false);
     if scan.has(Sign::HelmHook) {
-        application.note("For Helm this is a first installation, so the install hooks of the chart run");
+        application.release_notes.push(FIRST);
     }
     scan
 }

@@ -6,8 +6,8 @@ use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
 use crate::application::Application;
+use crate::kubectl::word;
 use crate::scan::{self, Reader, Scan};
-use crate::steps::word;
 use crate::{Options, slug};
 
 /// Reads the user's checkouts. All paths are absolute.
@@ -52,7 +52,7 @@ impl<'a> Checkouts<'a> {
 
     /// Returns the checkout of `url` at `revision`. `running` is the commit that the cluster has, or empty.
     ///
-    /// A mapping without a revision only stands for the one that most sources follow, because one folder cannot be two branches.
+    /// A mapping without a revision only stands for the most common revision, because one folder cannot be two branches.
     pub fn root(
         &self,
         application: &mut Application<'_>,

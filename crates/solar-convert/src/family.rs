@@ -40,7 +40,7 @@ pub(crate) fn link(all: &mut [Application<'_>]) {
             };
             let mut children = find(all, &index, &parent.destination, kind, namespace, &entry.name);
             if entry.name.is_empty() {
-                // A template only tells the kind. So it may have created each one that has no known parent.
+                // A template only tells the kind. So it may have created any such application without a known parent.
                 children.retain(|it| all[*it].parents.is_empty() && !ancestors(all, at).contains(it));
             } else if children.is_empty() {
                 all[at].set_aside(format!(
@@ -119,8 +119,12 @@ pub(crate) fn reach(start: usize, next: impl Fn(usize) -> Vec<usize>) -> BTreeSe
     found
 }
 
-/// Sets each `fate`. An application only goes if all that it creates goes.
-pub(crate) fn decide(all: &mut [Application<'_>], accepted: &BTreeSet<String>) {
+/// Sets each `fate`. `readers` has the applications that a missing cluster shares, each with that cluster's file.
+pub(crate) fn decide(
+    all: &mut [Application<'_>],
+    accepted: &BTreeSet<String>,
+    readers: &BTreeMap<usize, String>,
+) {
     set_aside_for_shared_objects(all);
     set_aside_for_shared_releases(all);
     for at in 0..all.len() {
@@ -146,15 +150,50 @@ pub(crate) fn decide(all: &mut [Application<'_>], accepted: &BTreeSet<String>) {
         }
         application.fate = own_fate(application);
     }
-    while let Some(at) =
-        all.iter().position(|it| it.fate.goes() && it.children.iter().any(|it| !all[*it].fate.goes()))
-    {
-        let staying =
-            all[at].children.iter().find(|it| !all[**it].fate.goes()).map(|it| all[*it].object.title());
-        all[at]
-            .set_aside(format!("It creates {}, which stays. Move that first", staying.unwrap_or_default()));
-        all[at].fate = if all[at].fate == Fate::Moves { Fate::SetAside } else { Fate::Creates };
+    loop {
+        let held = held_back(all, accepted, readers);
+        if held.is_empty() {
+            break;
+        }
+        for (at, why) in held {
+            all[at].set_aside(why);
+            all[at].fate = if all[at].fate == Fate::Moves { Fate::SetAside } else { Fate::Creates };
+        }
     }
+    for application in all.iter_mut().filter(|it| matches!(it.fate, Fate::Moves | Fate::SetAside)) {
+        application.notes.extend(application.release_notes.drain(..).map(str::to_owned));
+    }
+}
+
+/// Returns the applications that would go, but must stay with something else, each with the reason.
+///
+/// Clusters often share the file of a child, and the parent on another cluster would prune what leaves that file.
+fn held_back(
+    all: &[Application<'_>],
+    accepted: &BTreeSet<String>,
+    readers: &BTreeMap<usize, String>,
+) -> Vec<(usize, String)> {
+    let mut staying = BTreeMap::new();
+    for it in all.iter().filter(|it| !it.fate.goes() && it.fate != Fate::IsOurs && !it.parents.is_empty()) {
+        staying.entry(&it.name).or_insert(&it.target);
+    }
+    let reason = |at: usize, it: &Application<'_>| {
+        if let Some(child) = it.children.iter().map(|it| &all[*it]).find(|it| !it.fate.goes()) {
+            return Some(format!("It creates {}, which stays. Move that first", child.object.title()));
+        }
+        if let Some(target) = staying.get(&it.name).filter(|_| !it.parents.is_empty()) {
+            return Some(format!(
+                "It stays on {target}, which would uninstall it if both share its file in git. Move it on all clusters together"
+            ));
+        }
+        let needs_edit = it.parents.iter().any(|it| !all[*it].fate.goes());
+        let reader = readers.get(&at).filter(|_| needs_edit && !accepted.contains(&it.name))?;
+        Some(format!(
+            "The Kustomization in {reader} also reads its file, for a cluster that would uninstall it. Pass that cluster, too"
+        ))
+    };
+    let going = all.iter().enumerate().filter(|it| it.1.fate.goes());
+    going.filter_map(|(at, it)| Some((at, reason(at, it)?))).collect()
 }
 
 /// Two owners would take an object from each other, and one could delete it. Helm never deletes Namespaces and CRDs here.
@@ -211,7 +250,10 @@ fn own_fate(application: &mut Application<'_>) -> Fate {
         || entries.iter().all(Entry::is_plumbing) && !entries.is_empty() && is_known;
     if only_creates {
         let is_complete = application.children.len() >= installers.max(1);
-        return if is_complete && !application.parents.is_empty() { Fate::Retires } else { Fate::Creates };
+        // The steps can only stop an ApplicationSet by deleting it. Any other root stays.
+        let is_needed = application.parents.is_empty() && application.kind != Kind::ApplicationSet;
+        let goes = is_complete && !is_needed && other_creator(application).is_none();
+        return if goes { Fate::Retires } else { Fate::Creates };
     }
     let is_empty = application
         .scan

@@ -112,7 +112,7 @@ fn settings(application: &mut Application<'_>) {
     application.helm("patches", patches);
 }
 
-/// Translates an OCIRepository that is a chart. Flux has given its version a digest already, so no Pod restarts.
+/// Translates an OCIRepository that is a chart. Flux has given its version a digest already.
 fn from_artifact(application: &mut Application<'_>, source: &Object) {
     let reference = &source.spec["ref"];
     let tag = text(&reference["tag"]).replace('_', "+");

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 
+use crate::application::Kind;
 use crate::json::{group, items, text, text_or};
 
 pub(crate) const HELM: &str = "helm.toolkit.fluxcd.io";
@@ -54,6 +55,11 @@ impl Object {
         text(&self.metadata["labels"][key])
     }
 
+    /// Returns the unique name of the Release that has delivered it.
+    pub fn release(&self) -> Option<&str> {
+        self.metadata["annotations"]["solar.opendefense.cloud/release"].as_str()
+    }
+
     /// Returns whether the key of a label or an annotation starts with `prefix`.
     pub fn has_key(&self, prefix: &str) -> bool {
         let maps = ["labels", "annotations"].into_iter().filter_map(|it| self.metadata[it].as_object());
@@ -89,6 +95,9 @@ impl Cluster {
         }
         if !content.ends_with(['\n', '}']) {
             return Err(cut_off("its last line has no end"));
+        }
+        if let Some(sign) = documents.iter().rfind(|it| !it.is_null()).and_then(|it| open_end(content, it)) {
+            return Err(cut_off(sign));
         }
         for mut document in documents.into_iter().filter(|it| !it.is_null()) {
             // kubectl prints the kind of a list after its items.
@@ -151,6 +160,21 @@ impl Cluster {
     /// Returns the namespace in which `connect` has put its objects, or will by default.
     pub(crate) fn flux_namespace(&self) -> &str {
         self.objects().find(|it| is_bootstrap(it)).map_or("flux-system", |it| &it.namespace)
+    }
+}
+
+/// Returns the sign that a stream of manifests has lost the end of its `last` document. A list shows that by its kind.
+fn open_end(content: &str, last: &Value) -> Option<&'static str> {
+    let line = content.lines().map(str::trim).rfind(|it| !it.is_empty() && !it.starts_with('#'))?;
+    let installs = Kind::of(group(last), text(&last["kind"])).is_some();
+    if last.get("items").is_some() {
+        None
+    } else if [":", ": |", ": |-", ": >", ": >-"].iter().any(|it| line.ends_with(it)) {
+        Some("its last key has no value")
+    } else {
+        // kubectl prints the status last.
+        let lacks_status = installs && last["metadata"]["uid"].is_string() && last["status"].is_null();
+        lacks_status.then_some("its last object has no status")
     }
 }
 

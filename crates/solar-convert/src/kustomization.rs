@@ -10,8 +10,8 @@ use crate::checkout::Checkouts;
 use crate::helm_release::inventory;
 use crate::input::SOURCE;
 use crate::json::{is_set, put, text, text_or};
-use crate::scan::{Entry, Reader, Sign};
-use crate::{fields, overlay, sources};
+use crate::scan::{Entry, Reader, Scan, Sign};
+use crate::{fields, overlay, sources, variables};
 
 pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     let object = application.object;
@@ -55,7 +55,7 @@ fn settings(application: &mut Application<'_>) {
         || is_set(&spec["postBuild"]["substituteFrom"])
         || spec["postBuild"]["substituteStrategy"] == "Always";
     application.spec["chart"]["variableSyntax"] = json!(if substitutes { "Flux" } else { "Plain" });
-    put(&mut application.values, "variables", variables.clone());
+    put(&mut application.values, "variables", variables.as_object().cloned().unwrap_or_default());
     if is_set(&spec["decryption"]) {
         let mut decryption = json!({});
         put(&mut decryption, "secretRef", spec["decryption"]["secretRef"].clone());
@@ -99,8 +99,11 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
         patches.push(json!({ "patch": patch, "target": { "group": group, "kind": kind } }));
     }
     put(&mut added, "patches", patches);
+    if application.spec["chart"]["variableSyntax"] == "Flux" {
+        check_variables(application, &scan, &added);
+    }
     if !removed.is_empty() {
-        application.note("Its overlay leaves out the applications that it has created, and the sources of their charts. Those sources stay on the cluster");
+        application.release_notes.push("Its overlay leaves out the applications that it has created, and the sources of their charts. Those sources stay on the cluster");
     }
     let is_removed = |it: &Entry| removed.iter().any(|(group, kind)| (group, kind) == (&it.group, &it.kind));
     overlay::set_content(application, &folder, &scan, added, components, is_removed);
@@ -118,6 +121,26 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
         application.set_aside("An object with the annotation helm.sh/hook would become a hook, which Helm deletes and creates again. Remove the annotation");
     }
     application.scan = Some(scan);
+}
+
+/// Names the variables that a Release would not replace as Flux does. `added` has the fields of the overlay.
+fn check_variables(application: &mut Application<'_>, scan: &Scan, added: &Value) {
+    for name in &scan.definitions_with_variables {
+        application.set_aside(format!(
+            "The CRD {name} has a variable, which a Release does not replace. Write its result there"
+        ));
+    }
+    let settings = &application.object.spec["postBuild"];
+    if is_set(&settings["substituteFrom"]) {
+        return;
+    }
+    let patched = variables::required(&added.to_string());
+    for name in scan.variables.iter().chain(&patched).filter(|it| settings["substitute"][*it].is_null()) {
+        application.values["variables"][name] = json!("");
+        application.note(format!(
+            "The variable {name} has no value, so Flux has left it empty. `values.variables` does the same"
+        ));
+    }
 }
 
 /// Returns the kind that the target of a patch names, or else the patch itself.

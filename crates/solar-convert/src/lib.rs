@@ -4,11 +4,11 @@
 //!
 //! | step | modules |
 //! | --- | --- |
-//! | read the objects and the checkouts | `input`, `checkout`, `scan` |
+//! | read the objects and the checkouts | `input`, `progress`, `checkout`, `scan`, `variables` |
 //! | translate each object | `fields`, `sources`, `helm_release`, `kustomization`, `argo`, `parameters`, `overlay` |
-//! | decide what moves | `family`, `names`, `order` |
+//! | decide what moves | `family`, `unread`, `names`, `order` |
 //! | merge the clusters | `releases`, `values`, `registries` |
-//! | print | `output`, `report`, `steps` |
+//! | print | `output`, `report`, `steps`, `kubectl` |
 
 mod application;
 mod argo;
@@ -18,19 +18,23 @@ pub mod fields;
 mod helm_release;
 mod input;
 mod json;
+mod kubectl;
 mod kustomization;
 mod names;
 mod order;
 mod output;
 mod overlay;
 mod parameters;
+mod progress;
 mod registries;
 mod releases;
 mod report;
 mod scan;
 mod sources;
 mod steps;
+mod unread;
 mod values;
+mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -85,10 +89,12 @@ pub struct Conversion {
 /// Converts the applications of all `clusters`. The result does not depend on the order of clusters or objects.
 ///
 /// # Errors
-/// If two clusters would share a Target, or an option names something that the clusters do not have.
+/// If two clusters would share a Target, if an option names something that the clusters do not have, or if the steps
+/// of an earlier run have changed the clusters.
 pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Result<Conversion, String> {
     let mut clusters: Vec<_> = clusters.iter().collect();
     clusters.sort_by_key(|it| &it.name);
+    progress::check(&clusters, options, disk)?;
     let checkouts = Checkouts::new(disk, options, sources::revisions(&clusters));
     let mut applications = Vec::new();
     for cluster in clusters {
@@ -111,12 +117,24 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
     {
         return Err(format!("--accept names {name}, but no application has that name"));
     }
-    family::decide(&mut applications, &options.accepted);
+    let readers = unread::readers(&applications, &checkouts, options);
+    family::decide(&mut applications, &options.accepted, &readers);
     order::translate(&mut applications);
     let moving: Vec<_> = applications.iter().filter(|it| it.fate == Fate::Moves).collect();
     let aside: Vec<_> = applications.iter().filter(|it| it.fate == Fate::SetAside).collect();
     let (mut files, count) = releases::files(&moving, &aside, options);
     files.extend(registries::files(&moving, options));
-    let report = report::write(&applications, count, options) + &steps::write(&applications, options);
+    let (mut report, steps) =
+        (report::write(&applications, count, options), steps::write(&applications, options));
+    if !steps.is_empty() {
+        let copy = output::one_line(&checkouts.show(&options.output.join(output::STEPS)));
+        report.extend([
+            "\nNothing has changed on any cluster. ",
+            copy.as_str(),
+            " keeps the steps.\n",
+            steps.as_str(),
+        ]);
+        files.push(File::text(output::STEPS.into(), &steps));
+    }
     Ok(Conversion { files, report })
 }

@@ -74,15 +74,24 @@ fn stem<'a>(application: &Application<'a>) -> &'a str {
 
 /// Sets each `name`, and the name of the Helm release where there is none yet.
 pub(crate) fn assign(all: &mut [Application<'_>]) {
-    // The names of Helm releases, also of those that have moved in already.
+    // The names of Helm releases, including the releases of earlier moves.
     let mut used: BTreeSet<_> = all
         .iter()
         .flat_map(|it| [&it.spec["helm"], &it.object.spec])
         .map(|it| text(&it["releaseName"]).to_owned())
         .collect();
+    // The namespace only tells applications apart if one Target has their name in several namespaces.
+    let (mut namespaces, mut ambiguous) = (BTreeMap::new(), BTreeSet::new());
+    for it in all.iter() {
+        let (key, own) = ((it.kind, stem(it)), &it.object.namespace);
+        if *namespaces.entry((key, &it.target)).or_insert(own) != own {
+            ambiguous.insert(key);
+        }
+    }
     let mut by_stem = BTreeMap::<_, Vec<usize>>::new();
     for (at, it) in all.iter().enumerate() {
-        by_stem.entry((it.kind, stem(it), &it.object.namespace)).or_default().push(at);
+        let namespace = ambiguous.contains(&(it.kind, stem(it))).then_some(&it.object.namespace);
+        by_stem.entry((it.kind, stem(it), namespace)).or_default().push(at);
     }
     // The last part tells apart twins on one Target, which several installations of Argo CD can have.
     let mut groups = BTreeMap::<_, Vec<usize>>::new();
@@ -101,17 +110,14 @@ pub(crate) fn assign(all: &mut [Application<'_>]) {
     let releases: BTreeSet<_> =
         all.iter().map(|it| text(&it.spec["helm"]["releaseName"]).to_owned()).collect();
     // A Release that has moved in earlier would be replaced by another application with its name.
-    let mut taken: BTreeSet<_> = all
-        .iter()
-        .filter_map(|it| it.object.metadata["annotations"]["solar.opendefense.cloud/release"].as_str())
-        .map(str::to_owned)
-        .collect();
-    for ((kind, name, namespace, _), members) in groups {
+    let mut taken: BTreeSet<_> = all.iter().filter_map(|it| it.object.release()).map(str::to_owned).collect();
+    for ((kind, name, ..), members) in groups {
+        let namespace = &all[members[0]].object.namespace;
         let is_new = members.iter().any(|it| all[*it].spec["helm"]["releaseName"].is_null());
         let mut wishes = vec![name.to_owned(), format!("{namespace}-{name}")];
         if kind == Kind::Kustomization || is_new {
             wishes.insert(1, format!("{name}-manifests"));
-            // A new Helm release must not upgrade one that exists.
+            // A new Helm release must not upgrade an existing release.
             wishes.retain(|it| !releases.contains(&slug(it, MAX_NAME)));
             wishes.push(format!("{name}-{}", &digest(name)[..8]));
         }

@@ -12,7 +12,7 @@ use crate::kustomization::waits;
 /// The most entries of `spec.dependsOn`.
 const MAX_DEPENDENCIES: usize = 64;
 
-/// Returns, for each application, those that its `dependsOn` names.
+/// Returns the indexes of the applications in each application's `dependsOn`.
 pub(crate) fn dependencies(all: &[Application<'_>]) -> Vec<Vec<usize>> {
     let index: BTreeMap<_, _> = all
         .iter()
@@ -34,7 +34,7 @@ pub(crate) fn dependencies(all: &[Application<'_>]) -> Vec<Vec<usize>> {
     all.iter().map(of).collect()
 }
 
-/// Lets each Release wait for what its application, or one that creates it, has waited for.
+/// Gives each Release the dependencies of its application, and of that application's ancestors.
 pub(crate) fn translate(all: &mut [Application<'_>]) {
     let named = dependencies(all);
     for at in 0..all.len() {

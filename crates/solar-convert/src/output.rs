@@ -11,6 +11,7 @@ use crate::names::digest;
 /// `apply` reads no hidden file or folder.
 pub(crate) const ASIDE: &str = ".set-aside";
 pub(crate) const TARGETS: &str = ".targets.yaml";
+pub(crate) const STEPS: &str = ".steps.txt";
 /// The start of a file. The checksum of its other lines follows.
 const MARK: &str = "# Written by `solar-controller convert`, which never overwrites your edits. Checksum: ";
 
@@ -42,8 +43,11 @@ impl File {
             .map(|it| Object { file: String::new(), value: it.clone(), chart: None })
             .collect();
         let lines = comments.iter().flat_map(|it| ["# ".to_owned(), one_line(it), "\n".to_owned()]);
-        let body = lines.collect::<String>() + &solar_build::output::stream(&objects);
-        Self { path, content: format!("{MARK}{}\n{body}", checksum(&body)) }
+        Self::text(path, &(lines.collect::<String>() + &solar_build::output::stream(&objects)))
+    }
+
+    pub(crate) fn text(path: PathBuf, body: &str) -> Self {
+        Self { path, content: format!("{MARK}{}\n{body}", checksum(body)) }
     }
 
     /// Decides about the file, whose place has the text `existing`.

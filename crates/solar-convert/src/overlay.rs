@@ -60,6 +60,11 @@ pub(crate) fn set_content(
     components: Vec<PathBuf>,
     is_removed: impl Fn(&Entry) -> bool,
 ) {
+    for file in &scan.undecryptable {
+        application.set_aside(format!(
+            "A Release cannot decrypt {file}, because it is a patch, in `envs`, or for a ConfigMap. Encrypt a whole Secret instead"
+        ));
+    }
     let is_plain = scan.kustomization.is_null();
     if !is_set(&fields) && components.is_empty() && !scan.has(Sign::OtherFiles) {
         application.content = Some(Content::Manifests(folder.to_owned()));
@@ -72,7 +77,7 @@ pub(crate) fn set_content(
         ));
     }
     if is_plain {
-        application.note("Its overlay lists the files of the folder. Add each new file there");
+        application.release_notes.push("Its overlay lists the files of the folder. Add each new file there");
     }
     let needed = scan
         .resources

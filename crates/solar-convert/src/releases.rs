@@ -16,7 +16,7 @@ const MAX_OVERRIDES: usize = 64;
 
 type Members<'a> = Vec<&'a Application<'a>>;
 
-/// Returns one file for each application with its overlays, and the number of Releases for those that move.
+/// Returns one file for each application with its overlays, and the number of Releases for the `moving` applications.
 pub(crate) fn files<'a>(
     moving: &[&'a Application<'a>],
     aside: &[&'a Application<'a>],

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Options;
-use crate::application::{Application, Fate};
+use crate::application::{Application, Content, Fate};
 use crate::checkout::relative;
 use crate::output::{ASIDE, one_line};
 
@@ -21,8 +21,7 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
     ] {
         left_out.entry(why).or_default().extend(with(fate).map(|it| it.object.title()));
     }
-    let adopted = with(Fate::IsOurs)
-        .filter_map(|it| it.object.metadata["annotations"]["solar.opendefense.cloud/release"].as_str());
+    let adopted = with(Fate::IsOurs).filter_map(|it| it.object.release());
     left_out.insert(
         "They are Releases already. These files do not select the clusters that they have moved on",
         adopted.map(str::to_owned).collect(),
@@ -37,6 +36,22 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
             notes.entry(what).or_default().insert(application.name.clone());
         }
     }
+    let mut remarks = Section::new();
+    let is_left_out = |it: &&Application<'_>| {
+        matches!(it.fate, Fate::Retires | Fate::Creates) || it.fate == Fate::IsFlux && !it.children.is_empty()
+    };
+    for parent in all.iter().filter(is_left_out) {
+        for what in parent.obstacles.iter().chain(&parent.notes) {
+            remarks.entry(what).or_default().insert(parent.object.title());
+        }
+    }
+    let has_chart =
+        |it: &&Application<'_>| matches!(it.content, Some(Content::Published(_) | Content::Chart(_)));
+    restarts.insert(
+        "Helm renders their chart again, which `convert` does not. Pods may restart once, for example if they have a random value, \
+         the time, `.Release.Revision` or the digest of the chart",
+        with(Fate::Moves).filter(has_chart).map(|it| it.name.clone()).collect(),
+    );
     restarts.insert(
         "The version of their chart gets a suffix. Pods that have this version in a label or a checksum restart once",
         with(Fate::Moves).filter(|it| it.may_restart).map(|it| it.name.clone()).collect(),
@@ -46,6 +61,7 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
     let mut text = String::new();
     for (title, section) in [
         ("Left out".to_owned(), &left_out),
+        ("Found in the parents that are left out".to_owned(), &remarks),
         (format!("Set aside in {}", relative(&options.directory, &options.output.join(ASIDE))), &obstacles),
         ("Different after the move".to_owned(), &notes),
         ("Not converted".to_owned(), &surroundings(all)),
@@ -53,7 +69,10 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
         text += &print(&title, section);
     }
     text += &match print("Restarts", &restarts) {
-        none if none.is_empty() => "Restarts: none\n\n".to_owned(),
+        none if none.is_empty() => {
+            "Restarts: no chart moves. Manifests only restart Pods if they differ from what runs.\n\n"
+                .to_owned()
+        }
         some => some,
     };
     let left_out = count(Fate::Retires) + count(Fate::Creates) + count(Fate::IsFlux);

@@ -1,6 +1,6 @@
 //! Looks through the files of a folder for what the live objects do not tell. It builds nothing, and fetches nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -10,9 +10,10 @@ use solar_build::input::documents;
 
 use crate::Disk;
 use crate::application::Kind;
-use crate::checkout::inside;
+use crate::checkout::{inside, relative};
 use crate::input::{ARGO, GENERATORS, SOURCE};
 use crate::json::{group, items, text};
+use crate::variables::{self, OPT_OUT};
 
 pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 
@@ -81,9 +82,17 @@ pub(crate) struct Scan {
     pub kustomization: Value,
     /// Without a kustomization: the files and folders that the old tool applies, each with its part of `entries`.
     pub resources: Vec<(PathBuf, Range<usize>)>,
-    /// The kinds and names of the objects with a variable, and of those that SOPS has encrypted.
+    /// The kinds and names of the objects with a variable, and of the encrypted objects.
     pub substituted: BTreeSet<[String; 2]>,
     pub encrypted: BTreeSet<[String; 2]>,
+    /// The files that declare or patch an application, by its kind and name.
+    pub declared: BTreeMap<[String; 2], BTreeSet<PathBuf>>,
+    /// The variables that it uses without a default, outside of applications and CRDs.
+    pub variables: BTreeSet<String>,
+    /// The names of the CRDs with a variable.
+    pub definitions_with_variables: BTreeSet<String>,
+    /// The encrypted files that `build` refuses, as seen from the top of the checkout.
+    pub undecryptable: BTreeSet<String>,
 }
 
 impl Scan {
@@ -201,8 +210,13 @@ impl Walk<'_> {
         self.look_for_annotations(&content);
         self.sign_if(content.contains("${"), Sign::LooseVariable);
         for (field, kind) in [("configMapGenerator", "ConfigMap"), ("secretGenerator", "Secret")] {
-            self.entries.extend(items(&own[field]).iter().map(|_| Entry::new(["", kind, "", ""])));
+            for generator in items(&own[field]) {
+                self.entries.push(Entry::new(["", kind, "", ""]));
+                let options = [&generator["options"], &own["generatorOptions"]];
+                self.generator(folder, generator, kind, options.into_iter().any(opts_out));
+            }
         }
+        self.scan.variables.extend(variables::required(&own.to_string()));
         for field in
             ["resources", "bases", "components", "patches", "patchesStrategicMerge", "patchesJson6902"]
         {
@@ -216,15 +230,58 @@ impl Walk<'_> {
         Some(own)
     }
 
+    /// Reads the files from which `generator` makes an object of `kind`.
+    fn generator(&mut self, folder: &Path, generator: &Value, kind: &str, has_opted_out: bool) {
+        let envs = items(&generator["envs"]).iter().chain([&generator["env"]]).map(|it| (text(it), false));
+        let files = items(&generator["files"]).iter().map(text);
+        let files = files.map(|it| (it.split_once('=').map_or(it, |it| it.1), true));
+        for (path, is_whole) in envs.chain(files) {
+            let Ok(file) = inside(self.root, folder, path) else { continue };
+            let content = self.disk.text(&file).unwrap_or_default();
+            if !is_whole || kind == "ConfigMap" {
+                self.refuse_if_encrypted(&file, &content);
+            }
+            // kustomize encodes the data of a Secret before Flux looks for variables.
+            if kind == "ConfigMap" && !has_opted_out {
+                self.scan.variables.extend(variables::required(&content));
+            }
+        }
+    }
+
+    fn refuse_if_encrypted(&mut self, file: &Path, content: &str) {
+        if content.contains("ENC[AES256_GCM,") {
+            self.scan.undecryptable.insert(relative(self.root, file));
+        }
+    }
+
+    /// Records the variables of one document, which may be a patch.
+    fn look_for_variables(&mut self, object: &Value) {
+        let (kind, content) = (text(&object["kind"]), object.to_string());
+        if opts_out(&object["metadata"]) || Kind::of(group(object), kind).is_some() {
+            return;
+        }
+        if kind != "CustomResourceDefinition" {
+            self.scan.variables.extend(variables::required(&content));
+        } else if content.contains("${") {
+            self.scan.definitions_with_variables.insert(text(&object["metadata"]["name"]).to_owned());
+        }
+    }
+
     /// Returns whether `file` could be read.
     fn manifests(&mut self, file: &Path, is_patch: bool) -> bool {
         let Some(content) = self.disk.text(file) else { return false };
         self.look_for_annotations(&content);
         self.sign_if(is_patch && content.contains("${"), Sign::LooseVariable);
+        if is_patch {
+            self.refuse_if_encrypted(file, &content);
+        }
         let Ok(found) = documents(&content) else { return false };
         let objects = found
             .iter()
             .flat_map(|it| it["items"].as_array().map_or(std::slice::from_ref(it), Vec::as_slice));
+        if content.contains("${") {
+            objects.clone().for_each(|it| self.look_for_variables(it));
+        }
         for object in objects.filter(|it| it["kind"].is_string()) {
             let [kind, namespace, name] =
                 [&object["kind"], &object["metadata"]["namespace"], &object["metadata"]["name"]].map(text);
@@ -237,6 +294,9 @@ impl Walk<'_> {
                 !is_patch && name.is_empty() && object["metadata"]["generateName"].is_string(),
                 Sign::Nameless,
             );
+            if Kind::of(group(object), kind).is_some() {
+                self.scan.declared.entry(key()).or_default().insert(file.to_owned());
+            }
             self.scan.encrypted.extend(object["sops"].is_object().then(key));
             self.entries.extend((!is_patch).then(|| Entry::new([group(object), kind, namespace, name])));
         }
@@ -279,6 +339,11 @@ impl Walk<'_> {
     }
 }
 
-fn has_extension(name: &str, extensions: &[&str]) -> bool {
+/// Returns whether the labels or annotations in `metadata` turn the substitution off.
+fn opts_out(metadata: &Value) -> bool {
+    ["labels", "annotations"].iter().any(|it| metadata[it][OPT_OUT] == "disabled")
+}
+
+pub(crate) fn has_extension(name: &str, extensions: &[&str]) -> bool {
     name.rsplit_once('.').is_some_and(|it| extensions.contains(&it.1))
 }

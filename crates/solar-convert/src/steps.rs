@@ -1,26 +1,20 @@
-//! Prints the commands that hand the applications over, in an order in which no tool deletes an object.
+//! Prints the commands that hand the applications over.
+//!
+//! No parent may prune an application, and an old object is only deleted once no parent would create it again.
+//! So a late, incomplete or excessive edit in git uninstalls nothing on the given clusters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::application::{Application, Fate, Kind};
 use crate::checkout::relative;
-use crate::family::ancestors;
-use crate::input::Object;
+use crate::family::{ancestors, reach};
 use crate::json::{is_set, text};
+use crate::kubectl::{Batch, annotate, arguments, batches, patch, until_dropped, word};
 use crate::output::one_line;
+use crate::progress::STOPPED;
 use crate::{LABEL, Options, argo, order, slug};
-
-/// kustomize-controller undoes the edits of kubectl, except those of this manager.
-const MANAGER: &str = "--field-manager=flux-client-side-apply";
-
-/// Returns `text` as one word of a command.
-pub(crate) fn word(text: &str) -> String {
-    let is_plain =
-        !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:@=".contains(it));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
-}
 
 fn command(line: &str) -> String {
     format!("  $ {}", one_line(line))
@@ -30,43 +24,7 @@ fn advice(line: &str) -> String {
     format!("  - {}", one_line(line))
 }
 
-/// Returns the arguments of kubectl for `objects`, which share the kind and the namespace.
-fn arguments(context: &str, objects: &[&Object]) -> String {
-    let names: Vec<_> = objects.iter().map(|it| word(&it.name)).collect();
-    let (resource, namespace) = (objects[0].resource(), word(&objects[0].namespace));
-    format!("{resource} {} -n {namespace} --context {}", names.join(" "), word(context))
-}
-
-fn patch(arguments: &str, content: &Value) -> String {
-    format!("kubectl patch {arguments} {MANAGER} --type merge -p {}", word(&content.to_string()))
-}
-
-/// Returns the patch after which an object applies nothing, and deletes nothing when it is deleted.
-fn stop(kind: Kind, goes: bool) -> Value {
-    match kind {
-        Kind::HelmRelease | Kind::Kustomization => json!({ "spec": { "suspend": true } }),
-        Kind::Application if goes => {
-            json!({ "metadata": { "finalizers": null }, "spec": { "syncPolicy": { "automated": null } } })
-        }
-        Kind::Application => json!({ "spec": { "syncPolicy": { "automated": null } } }),
-        Kind::ApplicationSet => json!({ "metadata": { "finalizers": null } }),
-    }
-}
-
-/// Returns the kind and the arguments of kubectl for as few calls as possible. Parents come before their children.
-fn batches(all: &[Application<'_>], chosen: impl IntoIterator<Item = usize>) -> Vec<(Kind, bool, String)> {
-    let mut batches = BTreeMap::<_, Vec<_>>::new();
-    for at in chosen {
-        let it = &all[at];
-        let key = (&it.home.name, ancestors(all, at).len(), it.kind, &it.object.namespace, it.fate.goes());
-        batches.entry(key).or_default().push(it.object);
-    }
-    batches
-        .into_iter()
-        .map(|((context, _, kind, _, goes), objects)| (kind, goes, arguments(context, &objects)))
-        .collect()
-}
-
+/// Returns the steps, or an empty text if nothing moves.
 pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
     let going: BTreeSet<_> = (0..all.len()).filter(|it| all[*it].fate.goes()).collect();
     if going.is_empty() {
@@ -74,7 +32,7 @@ pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
     }
     let above: BTreeSet<_> = going.iter().flat_map(|it| ancestors(all, *it)).collect();
     let mut staying: Vec<_> = above.difference(&going).copied().collect();
-    staying.sort_by_key(|it| std::cmp::Reverse(ancestors(all, *it).len()));
+    staying.sort_by_key(|it| ancestors(all, *it).len());
     let namespace = word(&options.namespace);
     let files = format!("-R -f {} -n {namespace}", word(&relative(&options.directory, &options.output)));
     let push = word(options.push.as_deref().unwrap_or("oci://REGISTRY/PATH"));
@@ -83,13 +41,9 @@ pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
         command(&format!("kubectl label targets.solar.opendefense.cloud {it} -n {namespace} {LABEL}={it}"))
     });
     let stopping = |chosen: Vec<usize>| -> Vec<String> {
-        let batches = batches(all, chosen).into_iter();
-        batches.map(|(kind, goes, arguments)| command(&stop_command(kind, goes, &arguments))).collect()
+        batches(all, chosen).iter().map(|it| stop(all, it, &above)).collect()
     };
     let deleted = batches(all, going.iter().copied().filter(|it| all[*it].kind != Kind::ApplicationSet));
-    let delete = |(kind, _, arguments): &(Kind, bool, String)| {
-        command(&format!("{} && kubectl delete {arguments}", patch(arguments, &stop(*kind, true))))
-    };
     let steps = [
         ("Label the Targets, which `connect` has created", labels.collect()),
         (
@@ -97,8 +51,13 @@ pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
             vec![command(&format!("solar-controller apply {files} --push {push} --dry-run"))],
         ),
         (
-            "Stop the parents, which would create their children again, and protect their Namespaces",
-            [stopping(above.iter().copied().collect()), protect(all, &staying)].concat(),
+            "Stop the parents, and keep them from ever pruning these Namespaces and applications",
+            [
+                stopping(above.iter().copied().collect()),
+                staying.iter().filter_map(|it| protect_namespaces(&all[*it])).collect(),
+                protect_children(all, &above),
+            ]
+            .concat(),
         ),
         (
             "Stop the applications. Their workloads keep running",
@@ -109,71 +68,96 @@ pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
             vec![command(&format!("solar-controller apply {files} --push {push} --wait"))],
         ),
         (
-            "Delete the old objects. Once they are stopped, that deletes nothing else",
-            deleted.iter().map(delete).collect(),
-        ),
-        (
             "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. Keep each Namespace, and each folder that a Release or its overlay names",
             edits(all, &staying),
         ),
         (
-            "Resume the parents, only after that push. One that still has a child would create it again, and uninstall it later",
-            staying.iter().flat_map(|it| resume(all, *it, options)).collect(),
+            "Resume the parents, after that push",
+            staying.iter().flat_map(|it| resume(all, *it, &above, options)).collect(),
+        ),
+        (
+            "Delete the old objects, which deletes nothing else. If a command lists some and fails, a parent still creates them: complete the edit, and repeat it",
+            deleted.iter().flat_map(|it| delete(all, it)).collect(),
         ),
     ];
-    let mut text =
-        "\nNothing has changed on any cluster. Take these steps in order, and stop if a command fails.\n"
-            .to_owned();
+    let mut text = "Take these steps in order, and stop if a command fails.\n".to_owned();
     for (number, (title, lines)) in steps.iter().filter(|it| !it.1.is_empty()).enumerate() {
         text.extend([format!("\n{}. {title}:\n", number + 1), lines.join("\n"), "\n".to_owned()]);
     }
     text
 }
 
-fn stop_command(kind: Kind, goes: bool, arguments: &str) -> String {
-    let stopped = patch(arguments, &stop(kind, goes));
-    if kind != Kind::ApplicationSet {
-        return stopped;
+fn stop(all: &[Application<'_>], batch: &Batch, above: &BTreeSet<usize>) -> String {
+    if batch.kind != Kind::ApplicationSet {
+        return command(&batch.stop());
     }
-    // Nothing suspends an ApplicationSet.
-    let copy = format!("{}.saved", slug(arguments, 63));
-    format!(
-        "(set -C; kubectl get {arguments} -o yaml > {copy}) && {stopped} && kubectl delete {arguments} --cascade=orphan"
-    )
+    // Nothing suspends an ApplicationSet. The same command stops its children, so that a second run notices the deletion.
+    let arguments = &batch.arguments;
+    let mut parts = vec![
+        format!("(set -C; kubectl get {arguments} -o yaml > {}.saved)", slug(arguments, 63)),
+        orphan(batch),
+    ];
+    let children = batch.members.iter().flat_map(|it| &all[*it].children).copied();
+    let stopped = children.filter(|it| all[*it].fate.goes() || above.contains(it));
+    parts.extend(batches(all, stopped).iter().map(Batch::stop));
+    command(&parts.join(" && "))
 }
 
-/// Returns the commands that keep the `staying` parents from pruning a Namespace, which often leaves git with its application.
-fn protect(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
-    let line = |parent: &Application<'_>| {
-        let annotation = match parent.kind {
-            Kind::Kustomization => "kustomize.toolkit.fluxcd.io/prune=disabled",
-            Kind::Application => "argocd.argoproj.io/sync-options=Prune=false,Delete=false",
-            Kind::HelmRelease | Kind::ApplicationSet => "helm.sh/resource-policy=keep",
-        };
-        let found = parent.entries.iter().filter(|it| it.kind == "Namespace" && it.group.is_empty());
-        let names: BTreeSet<_> = found
-            .clone()
-            .filter(|it| it.name.starts_with(|it: char| it.is_ascii_alphanumeric()))
-            .map(|it| word(&it.name))
-            .collect();
-        // Older versions of Flux record no objects for a HelmRelease.
-        let is_unknown = parent.entries.is_empty() && parent.kind != Kind::ApplicationSet;
-        let is_remote = parent.destination != parent.home.name && !names.is_empty();
-        if is_unknown || is_remote || names.len() < found.count() {
-            return Some(advice(&format!(
-                "Annotate each Namespace of {} on {} with {annotation}",
-                parent.object.title(),
-                parent.target
-            )));
-        }
-        let (names, context) = (Vec::from_iter(names).join(" "), word(&parent.home.name));
-        (!names.is_empty()).then(|| {
-            command(&format!(
-                "kubectl annotate namespaces {names} --context {context} {MANAGER} --overwrite {annotation}"
-            ))
-        })
-    };
-    staying.iter().filter_map(|it| line(&all[*it])).collect()
+/// Returns the command that deletes ApplicationSets without their Applications.
+fn orphan(sets: &Batch) -> String {
+    format!("{} && kubectl delete {} --cascade=orphan", sets.stop(), sets.arguments)
+}
+
+/// Returns the annotation that keeps a parent of `kind` from pruning an object. An ApplicationSet has none.
+fn protection(kind: Kind) -> Option<&'static str> {
+    match kind {
+        Kind::Kustomization => Some("kustomize.toolkit.fluxcd.io/prune=disabled"),
+        Kind::Application => Some("argocd.argoproj.io/sync-options=Prune=false,Delete=false"),
+        Kind::HelmRelease => Some("helm.sh/resource-policy=keep"),
+        Kind::ApplicationSet => None,
+    }
+}
+
+/// Returns the line that keeps `parent` from pruning a Namespace, which often leaves git with its application.
+fn protect_namespaces(parent: &Application<'_>) -> Option<String> {
+    let annotation = protection(parent.kind)?;
+    let found = parent.entries.iter().filter(|it| it.kind == "Namespace" && it.group.is_empty());
+    let names: BTreeSet<_> = found
+        .clone()
+        .filter(|it| it.name.starts_with(|it: char| it.is_ascii_alphanumeric()))
+        .map(|it| word(&it.name))
+        .collect();
+    let is_remote = parent.destination != parent.home.name && !names.is_empty();
+    // Older versions of Flux record no objects for a HelmRelease.
+    if parent.entries.is_empty() || is_remote || names.len() < found.count() {
+        return Some(advice(&format!(
+            "Annotate each Namespace of {} on {} with {annotation}",
+            parent.object.title(),
+            parent.target
+        )));
+    }
+    let (names, context) = (Vec::from_iter(names).join(" "), word(&parent.home.name));
+    (!names.is_empty())
+        .then(|| command(&annotate(&format!("namespaces {names} --context {context}"), annotation)))
+}
+
+/// Returns the commands that protect all children of each parent that loses a child. Children often share a file.
+fn protect_children(all: &[Application<'_>], above: &BTreeSet<usize>) -> Vec<String> {
+    let mut protected = BTreeMap::<_, BTreeSet<usize>>::new();
+    for parent in above.iter().filter(|it| !going_children(all, **it).is_empty()).map(|it| &all[*it]) {
+        let Some(annotation) = protection(parent.kind) else { continue };
+        let is_deleted = |it: &usize| all[*it].kind == Kind::ApplicationSet && above.contains(it);
+        protected.entry(annotation).or_default().extend(parent.children.iter().filter(|it| !is_deleted(it)));
+    }
+    let mut lines = Vec::new();
+    for (annotation, children) in protected {
+        lines.extend(batches(all, children).iter().map(|it| command(&annotate(&it.arguments, annotation))));
+    }
+    lines
+}
+
+fn going_children(all: &[Application<'_>], parent: usize) -> BTreeSet<usize> {
+    all[parent].children.iter().copied().filter(|it| all[*it].fate.goes()).collect()
 }
 
 /// Returns the edits in git that must come before the `staying` parents are resumed.
@@ -193,18 +177,12 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
             .find(|it| is_set(it))
             .map(|it| format!(" in {}", text(it)));
         if !children.is_empty() {
-            let edit =
+            let mut edit =
                 format!("From {}{}, remove {children}", parent.object.title(), path.unwrap_or_default());
+            if parent.kind == Kind::ApplicationSet {
+                edit += ". Set its syncPolicy.preserveResourcesOnDeletion, and remove the finalizers of its template";
+            }
             edits.entry(edit).or_default().insert(&parent.home.name);
-        }
-    }
-    // Clusters often share a file, and the parent on the other cluster would prune what leaves it.
-    let going: BTreeSet<_> = all.iter().filter(|it| it.fate.goes()).map(|it| it.object.title()).collect();
-    for kept in all.iter().filter(|it| !it.fate.goes() && !it.parents.is_empty()) {
-        let title = kept.object.title();
-        if going.contains(&title) {
-            let edit = format!("Keep {title} in git for the clusters where it stays, or they uninstall it");
-            edits.entry(edit).or_default().insert(&kept.home.name);
         }
     }
     for (waiting, named) in all.iter().zip(order::dependencies(all)).filter(|it| !it.0.fate.goes()) {
@@ -220,51 +198,93 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
         .collect()
 }
 
-/// Returns the lines that resume the parent `at`, unless it was not running before.
-fn resume(all: &[Application<'_>], at: usize, options: &Options) -> Vec<String> {
+/// Returns the lines that give the parent `at` its state from before the steps.
+fn resume(all: &[Application<'_>], at: usize, above: &BTreeSet<usize>, options: &Options) -> Vec<String> {
     let parent = &all[at];
-    let (object, context) = (parent.object, &parent.home.name);
+    let (object, context, title) = (parent.object, &parent.home.name, parent.object.title());
     let own = arguments(context, &[object]);
-    let content = match (parent.kind, argo::automated(&object.spec)) {
-        (Kind::ApplicationSet, _) if parent.children.iter().all(|it| all[*it].fate.goes()) => {
-            return Vec::new();
-        }
+    let mut content = json!({ "metadata": { "annotations": { STOPPED: null } } });
+    content["spec"] = match (parent.kind, argo::automated(&object.spec)) {
         (Kind::ApplicationSet, _) => {
             return vec![advice(&format!(
-                "Apply the edited {} on {context} again, unless a parent does",
-                object.title()
+                "Apply the edited {title} on {context} again, unless a parent does"
             ))];
         }
-        (Kind::Application, Some(automated)) => {
-            json!({ "spec": { "syncPolicy": { "automated": automated } } })
-        }
+        (Kind::Application, Some(automated)) => json!({ "syncPolicy": { "automated": automated } }),
         (Kind::HelmRelease | Kind::Kustomization, _) if object.spec["suspend"] != true => {
-            json!({ "spec": { "suspend": null } })
+            json!({ "suspend": null })
         }
-        _ => return Vec::new(),
+        _ => {
+            let line = format!("{title} on {context} did not run by itself. Let it apply your edit once");
+            return vec![command(&patch(&own, &content)), advice(&line)];
+        }
     };
-    let resume = patch(&own, &content);
-    let (title, mut lines) = (object.title(), Vec::new());
-    // Its own parent is still stopped, so its spec is the old one, which may list the children.
-    if !parent.parents.is_empty() && parent.children.iter().any(|it| all[*it].fate.goes()) {
-        lines.push(advice(&format!(
-            "If you have edited the spec of {title}, such as its values, first make that edit on {context}, too"
-        )));
+    // A parent may resume the parents below it, so their sources need the edit, too.
+    let mut waiting = reach(at, |it| all[it].children.iter().copied().collect());
+    waiting.retain(|it| above.contains(it) && !all[*it].fate.goes());
+    let waits: BTreeSet<_> =
+        waiting.iter().chain([&at]).flat_map(|it| until_fetched(all, *it, options)).collect();
+    // The reverse order puts each `test`, which fails at once, before the waits.
+    let mut parts: Vec<_> = waits.into_iter().rev().collect();
+    // Argo CD also compares while it does not sync, and a sync would start the stopped children again.
+    let children = going_children(all, at);
+    if parent.kind == Kind::Application && !children.is_empty() {
+        parts.push(until_dropped(all, at, &children, &[]));
     }
-    let Some(fetched) = &parent.fetched else {
-        lines.push(advice(&format!("Wait until the source of {title} on {context} has your edit. Then:")));
-        lines.push(command(&resume));
-        return lines;
-    };
+    parts.push(patch(&own, &content));
+    let hint = || advice(&format!("Wait until the source of {title} on {context} has your edit. Then:"));
+    parent.fetched.is_none().then(hint).into_iter().chain([command(&parts.join(" && "))]).collect()
+}
+
+/// Returns the commands that wait until the source of the parent `at` has the commit of its checkout.
+fn until_fetched(all: &[Application<'_>], at: usize, options: &Options) -> Vec<String> {
+    let Some(fetched) = &all[at].fetched else { return Vec::new() };
     let commit =
         format!("\"$(git -C {} rev-parse HEAD)\"", word(&relative(&options.directory, &fetched.root)));
     let condition = word(&format!("--for=jsonpath={{{}}}={}", fetched.field, fetched.prefix));
-    // If the source still has the commit that `convert` has seen, the edit is missing.
-    let seen = &fetched.commit;
-    let has_edit = parent.children.iter().any(|it| all[*it].fate.goes()) && !seen.is_empty();
-    let guard = if has_edit { format!("test {commit} != {} && ", word(seen)) } else { String::new() };
-    let source = arguments(context, &[fetched.object]);
-    let wait = format!("kubectl wait {source} {condition}{commit} --timeout=15m");
-    lines.push(command(&format!("{guard}{wait} && {resume}")));
+    let source = arguments(&all[at].home.name, &[fetched.object]);
+    // The edit may also be in the parent's own spec, which its ancestors deliver.
+    let is_here = |it: &usize| all[*it].fetched.as_ref().is_some_and(|it| it.root == fetched.root);
+    let needs_commit = !going_children(all, at).is_empty()
+        && !fetched.commit.is_empty()
+        && ancestors(all, at).iter().all(is_here);
+    let is_new = needs_commit.then(|| format!("test {commit} != {}", word(&fetched.commit)));
+    is_new.into_iter().chain([format!("kubectl wait {source} {condition}{commit} --timeout=15m")]).collect()
+}
+
+/// Returns the lines that delete `batch`, once no parent that stays would create it again, directly or not.
+fn delete(all: &[Application<'_>], batch: &Batch) -> Vec<String> {
+    let mut dropped = BTreeMap::<usize, BTreeSet<usize>>::new();
+    let line = batch.members.iter().flat_map(|it| ancestors(all, *it).into_iter().chain([*it]));
+    for child in line.filter(|it| all[*it].fate.goes()) {
+        for parent in all[child].parents.iter().filter(|it| !all[**it].fate.goes()) {
+            dropped.entry(*parent).or_default().insert(child);
+        }
+    }
+    let (mut lines, mut parts) = (Vec::new(), Vec::new());
+    for (at, children) in dropped {
+        let parent = &all[at];
+        // After an incomplete edit, the parent creates an ApplicationSet again, and must not prune it later.
+        let sets = batches(all, children.iter().copied().filter(|it| all[*it].kind == Kind::ApplicationSet));
+        let protect = |it: &Batch| Some(annotate(&it.arguments, protection(parent.kind)?));
+        if parent.kind == Kind::HelmRelease && parent.entries.is_empty() {
+            let (title, context) = (parent.object.title(), &parent.home.name);
+            lines.push(advice(&format!(
+                "{title} on {context} lists no objects. Wait until `helm get manifest` shows your edit. Then:"
+            )));
+        } else {
+            parts.push(until_dropped(
+                all,
+                at,
+                &children,
+                &sets.iter().filter_map(protect).collect::<Vec<_>>(),
+            ));
+        }
+        for set in sets.iter().flat_map(|it| &it.members).flat_map(|it| batches(all, [*it])) {
+            parts.push(format!("if kubectl get {} 2>/dev/null; then {}; fi", set.arguments, orphan(&set)));
+        }
+    }
+    parts.extend([batch.stop(), format!("kubectl delete {}", batch.arguments)]);
+    lines.push(command(&parts.join(" && ")));
     lines
 }

@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use super::{CONFIG_MAP, Outcome, URL, object, on, with};
 
-fn application(name: &str, source: Value, more: Value) -> Value {
+pub fn application(name: &str, source: Value, more: Value) -> Value {
     let spec = json!({ "destination": { "name": "in-cluster", "namespace": "shop" }, "source": with(json!({ "repoURL": URL, "path": "shop" }), source) });
     object("Application", name, with(spec, more))
 }
 
-const CHART: (&str, &str) = ("shop/Chart.yaml", "name: shop");
+pub const CHART: (&str, &str) = ("shop/Chart.yaml", "name: shop");
 
 #[test]
 fn the_applications_of_a_set_become_one_release_whose_values_still_win_over_its_files() {
@@ -38,9 +38,10 @@ fn the_applications_of_a_set_become_one_release_whose_values_still_win_over_its_
     });
     assert_eq!(spec["helm"], helm);
     outcome.assert_says(&[
+        "and are deleted with them:\n      ApplicationSet flux-system/shop\n",
         "delete applicationsets.argoproj.io shop -n flux-system --context hub --cascade=orphan",
         "applications.argoproj.io shop-prod shop-test -n flux-system --context hub",
-        r#"{"metadata":{"finalizers":null}"#,
+        r#""finalizers":null"#,
         "--wait",
         "kubectl delete applications.argoproj.io",
     ]);
@@ -159,7 +160,12 @@ fn a_parent_with_namespaces_stays_and_is_kept_from_pruning_them() {
         "patch applications.argoproj.io root ",
         "annotate namespaces shop ",
         "Prune=false,Delete=false",
+        "annotate applications.argoproj.io shop ",
         "patch applications.argoproj.io shop ",
+        "Resume the parents",
+        "{{if not .requiresPruning}}",
+        "grep -Fx -e flux-system_shop_argoproj.io_Application ",
         r#"{"automated":{"prune":true}}"#,
+        "kubectl delete applications.argoproj.io shop ",
     ]);
 }

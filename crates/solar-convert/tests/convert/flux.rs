@@ -16,7 +16,7 @@ pub fn helm_release(name: &str, more: Value) -> Value {
 }
 
 /// Each of `inventory` is `NAME_GROUP_KIND`.
-fn kustomization(name: &str, more: Value, inventory: &[&str]) -> Value {
+pub fn kustomization(name: &str, more: Value, inventory: &[&str]) -> Value {
     let spec =
         json!({ "path": name, "prune": true, "sourceRef": { "kind": "GitRepository", "name": "git" } });
     let entries: Vec<_> = inventory.iter().map(|it| json!({ "id": format!("flux-system_{it}") })).collect();
@@ -26,11 +26,11 @@ fn kustomization(name: &str, more: Value, inventory: &[&str]) -> Value {
     )
 }
 
-fn cluster(objects: &[Value]) -> Vec<Value> {
+pub fn cluster(objects: &[Value]) -> Vec<Value> {
     [&sources(), objects].concat()
 }
 
-const WEB: &str = "web_helm.toolkit.fluxcd.io_HelmRelease";
+pub const WEB: &str = "web_helm.toolkit.fluxcd.io_HelmRelease";
 
 #[test]
 fn one_helm_release_on_two_clusters_becomes_one_release_with_the_old_behaviour() {
@@ -168,10 +168,10 @@ fn parents_stop_first_and_resume_last_and_no_helm_release_is_delivered_twice() {
         "annotate namespaces shop ",
         "patch helmreleases.helm.toolkit.fluxcd.io web ",
         "--wait",
-        r#"{"spec":{"suspend":true}}' && kubectl delete helmreleases"#,
         "From Kustomization flux-system/root in root, remove Kustomization flux-system/web (prod)",
         r#"rev-parse HEAD)" != c0ffee && kubectl wait gitrepositories"#,
-        r#"{"spec":{"suspend":null}}"#,
+        r#""spec":{"suspend":null}"#,
+        r#""spec":{"suspend":true}}' && kubectl delete helmreleases"#,
     ]);
 }
 
@@ -183,17 +183,6 @@ fn a_parent_stays_with_a_child_that_stays_and_must_not_wait_for_what_is_deleted(
         "From dependsOn of Kustomization flux-system/web, remove Kustomization flux-system/base",
     ]);
     assert!(!outcome.report.contains("kubectl patch helmreleases"));
-}
-
-#[test]
-fn a_file_must_stay_for_the_cluster_on_which_its_application_stays() {
-    let with_web = |more| cluster(&[kustomization("root", json!({}), &[WEB]), helm_release("web", more)]);
-    let clusters = [("prod", with_web(json!({ "suspend": true }))), ("test", with_web(json!({})))];
-    Outcome::of(&clusters, &[("root/a.yaml", CONFIG_MAP)]).assert_says(&[
-        "remove HelmRelease flux-system/web (test)",
-        "Keep HelmRelease flux-system/web in git",
-        "uninstall it (prod)",
-    ]);
 }
 
 #[test]
@@ -215,19 +204,6 @@ fn a_password_that_a_parent_has_put_into_a_spec_is_never_written() {
             Outcome::of(&[("prod", cluster(&objects))], &[("root/web.yaml", &format!("{manifest}{rest}"))]);
         assert_eq!(outcome.files.values().any(|it| it.contains("hunter2")), is_written, "{parent} {rest}");
     }
-}
-
-#[test]
-fn a_parent_below_another_needs_its_edited_spec_before_it_is_resumed() {
-    let mut web = helm_release("web", json!({}));
-    web["metadata"]["labels"] = json!({ "helm.toolkit.fluxcd.io/name": "apps" });
-    let root = kustomization("root", json!({}), &["apps_helm.toolkit.fluxcd.io_HelmRelease"]);
-    let objects = [root, helm_release("apps", json!({})), web];
-    Outcome::of(&[("prod", cluster(&objects))], &[("root/a.yaml", CONFIG_MAP)]).assert_says(&[
-        "Resume the parents",
-        "If you have edited the spec of HelmRelease flux-system/apps",
-        "patch helmreleases.helm.toolkit.fluxcd.io apps ",
-    ]);
 }
 
 #[test]
@@ -276,4 +252,103 @@ fn a_later_run_leaves_its_name_to_a_release_that_has_moved_in() {
     let objects = [moved, kustomization("web", json!({}), &[])];
     let outcome = Outcome::of(&[("prod", cluster(&objects))], &[("web/a.yaml", CONFIG_MAP)]);
     assert_eq!(outcome.spec("web-manifests")["uniqueName"], "web-manifests");
+}
+
+#[test]
+fn one_name_in_other_namespaces_is_one_application_unless_a_cluster_has_both() {
+    let web = |namespace: &str| {
+        let source = json!({ "kind": "HelmRepository", "name": "charts", "namespace": "flux-system" });
+        let mut web =
+            helm_release("web", json!({ "chart": { "spec": { "chart": "web", "sourceRef": source } } }));
+        web["metadata"]["namespace"] = json!(namespace);
+        web
+    };
+    let outcome = Outcome::of(&[("prod", cluster(&[web("a")])), ("test", cluster(&[web("b")]))], &[]);
+    let summary = |it: &Value| json!([it["spec"]["uniqueName"], it["spec"]["targetNamespace"]]);
+    let releases = outcome.documents("releases/web.yaml");
+    assert_eq!(releases.iter().map(summary).collect::<Value>(), json!([["web", "a"], ["web", "b"]]));
+
+    let outcome =
+        Outcome::of(&[("prod", cluster(&[web("a"), web("b")])), ("test", cluster(&[web("b")]))], &[]);
+    assert_eq!(outcome.spec("web")["targetSelector"], on("prod"));
+    assert_eq!(outcome.spec("b-web")["targetNamespace"], "b");
+}
+
+#[test]
+fn every_chart_is_announced_as_a_possible_restart() {
+    let source = json!({ "url": "oci://registry.example.com/web", "ref": { "tag": "1.0.0" } });
+    let in_git =
+        json!({ "spec": { "chart": "own", "sourceRef": { "kind": "GitRepository", "name": "git" } } });
+    let objects = [
+        object("OCIRepository", "web", source),
+        object("HelmRelease", "web", json!({ "chartRef": { "kind": "OCIRepository", "name": "web" } })),
+        object("HelmRelease", "own", json!({ "chart": in_git })),
+        kustomization("plain", json!({}), &[]),
+    ];
+    let files = [("own/Chart.yaml", "name: own"), ("plain/a.yaml", CONFIG_MAP)];
+    Outcome::of(&[("prod", cluster(&objects))], &files).assert_says(&[
+        "Restarts:\n",
+        "`.Release.Revision`",
+        ":\n      own, web\n",
+        "3 converted",
+    ]);
+}
+
+#[test]
+fn a_variable_without_a_value_stays_empty_and_is_named() {
+    let settings =
+        json!({ "postBuild": { "substitute": { "SET": "1" } }, "patches": [{ "patch": "a: ${PATCH}" }] });
+    let opted_out = "kind: Pod\nmetadata: {name: b, labels: {kustomize.toolkit.fluxcd.io/substitute: disabled}}\na: ${OFF}";
+    let files = [
+        (
+            "shop/kustomization.yaml",
+            "resources: [a.yaml, b.yaml]\nconfigMapGenerator: [{files: [key=c.txt]}]",
+        ),
+        ("shop/a.yaml", "kind: Pod\nmetadata: {name: a}\na: ${SET} ${UNSET} ${OPTIONAL:=a} $${ESCAPED}"),
+        ("shop/b.yaml", opted_out),
+        ("shop/c.txt", "${FILE}"),
+    ];
+    let convert = |more| Outcome::of(&[("prod", cluster(&[kustomization("shop", more, &[])]))], &files);
+    let outcome = convert(settings);
+    let expected = json!({ "SET": "1", "UNSET": "", "PATCH": "", "FILE": "" });
+    assert_eq!(outcome.spec("shop")["values"]["variables"], expected);
+    outcome.assert_says(&["The variable UNSET has no value"]);
+    assert_eq!(convert(json!({})).spec("shop")["values"], Value::Null);
+}
+
+#[test]
+fn a_variable_in_a_crd_and_a_file_that_nothing_decrypts_set_a_folder_aside() {
+    let definition = "kind: CustomResourceDefinition\nmetadata: {name: a.example.com}\na: ${A}";
+    let encrypted = "A=ENC[AES256_GCM,data:a]";
+    for (own, content, why) in [
+        ("resources: [a]", definition, Some("The CRD a.example.com has a variable")),
+        ("secretGenerator: [{envs: [a]}]", encrypted, Some("cannot decrypt shop/a,")),
+        ("configMapGenerator: [{files: [a]}]", encrypted, Some("cannot decrypt shop/a,")),
+        ("resources: [b.yaml]\npatches: [{path: a}]", encrypted, Some("cannot decrypt shop/a,")),
+        ("secretGenerator: [{files: [a]}]", encrypted, None),
+        ("secretGenerator: [{envs: [a]}]", "A=a", None),
+    ] {
+        let shop = kustomization("shop", json!({ "postBuild": { "substitute": { "A": "1" } } }), &[]);
+        let files = [("shop/kustomization.yaml", own), ("shop/a", content), ("shop/b.yaml", CONFIG_MAP)];
+        let outcome = Outcome::of(&[("prod", cluster(&[shop]))], &files);
+        match why {
+            Some(why) => outcome.assert_aside("shop", why),
+            None => outcome.assert_says(&["1 converted"]),
+        }
+    }
+}
+
+#[test]
+fn what_is_found_in_a_parent_that_is_left_out_is_printed() {
+    let mut root = kustomization("root", json!({}), &[WEB, "gone_helm.toolkit.fluxcd.io_HelmRelease"]);
+    root["metadata"]["labels"] = json!({ "kustomize.toolkit.fluxcd.io/name": "top" });
+    let objects = [root, helm_release("web", json!({}))];
+    let outcome = Outcome::of(&[("prod", cluster(&objects))], &[("root/a.yaml", CONFIG_MAP)]);
+    outcome.assert_says(&[
+        "Found in the parents that are left out",
+        "It creates the HelmRelease gone, which is not among the objects",
+        "The Kustomization top has created it",
+        "Kustomization flux-system/root\n",
+    ]);
+    assert!(!outcome.report.contains("Its overlay"));
 }

@@ -18,6 +18,22 @@ fn a_saved_list_is_refused_wherever_it_is_cut_off() {
 }
 
 #[test]
+fn a_stream_of_saved_objects_is_refused_if_it_is_cut_off_before_the_last_status() {
+    let start = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata:\n  name: web\n  uid: a\n\
+                 spec:\n  values:\n    a: 1\n    b: |\n      text\nstatus:\n";
+    let last = format!("{start}  observedGeneration: 1\n");
+    let first = last.replace("web", "other");
+    let add = |rest: &str| Cluster::new("prod").add_file(&format!("{first}---\n{rest}"));
+    assert_eq!(add(&last), Ok(()));
+    for (end, _) in start.match_indices('\n') {
+        assert!(add(&start[..=end]).is_err(), "{}", &start[..=end]);
+    }
+    let manifest = start.replace("  uid: a\n", "").replace("status:\n", "");
+    assert_eq!(add(&manifest), Ok(()));
+    assert!(add(&manifest.replace("      text\n", "")).unwrap_err().contains("its last key has no value"));
+}
+
+#[test]
 fn an_object_twice_or_with_a_name_that_could_be_a_flag_or_a_line_is_refused() {
     for name in ["web", "--all", "a\n  $ b"] {
         let mut cluster = Cluster::new("prod");
@@ -32,7 +48,7 @@ fn a_hostile_name_stays_in_the_output_and_stays_one_word() {
     let outcome = Outcome::of(&[("a;b", objects)], &[]);
     assert_eq!(
         outcome.files.keys().collect::<Vec<_>>(),
-        [".targets.yaml", "registries.yaml", "releases/it-s-here.yaml"]
+        [".steps.txt", ".targets.yaml", "registries.yaml", "releases/it-s-here.yaml"]
     );
     outcome.assert_says(&[r"kubectl delete helmreleases.helm.toolkit.fluxcd.io '../../it'\''s $(here)' -n flux-system --context 'a;b'"]);
 }

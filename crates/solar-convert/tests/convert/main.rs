@@ -4,6 +4,7 @@ mod argo;
 mod fields;
 mod flux;
 mod input;
+mod steps;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -62,6 +63,14 @@ impl Outcome {
     }
 
     fn with(options: &Options, clusters: &[(&str, Vec<Value>)], files: &[(&str, &str)]) -> Self {
+        Self::attempt(options, clusters, files).unwrap()
+    }
+
+    fn attempt(
+        options: &Options,
+        clusters: &[(&str, Vec<Value>)],
+        files: &[(&str, &str)],
+    ) -> Result<Self, String> {
         let cluster = |(name, objects): &(&str, Vec<Value>)| {
             let mut cluster = Cluster::new(name);
             objects.iter().try_for_each(|it| cluster.add(it.clone())).unwrap();
@@ -70,9 +79,9 @@ impl Outcome {
         let disk = Files(
             files.iter().map(|(path, text)| (Path::new("/repo").join(path), (*text).to_owned())).collect(),
         );
-        let result = convert(&clusters.iter().map(cluster).collect::<Vec<_>>(), options, &disk).unwrap();
+        let result = convert(&clusters.iter().map(cluster).collect::<Vec<_>>(), options, &disk)?;
         let files = result.files.into_iter().map(|it| (it.path.to_str().unwrap().to_owned(), it.content));
-        Self { files: files.collect(), report: result.report }
+        Ok(Self { files: files.collect(), report: result.report })
     }
 
     fn documents(&self, path: &str) -> Vec<Value> {
@@ -94,6 +103,11 @@ impl Outcome {
             self.report
         );
         assert!(!self.files.contains_key(&format!("releases/{name}.yaml")));
+    }
+
+    /// Returns the printed commands.
+    fn commands(&self) -> Vec<&str> {
+        self.report.lines().filter_map(|it| it.strip_prefix("  $ ")).collect()
     }
 
     /// Asserts that the report has all `parts` in this order.

@@ -1,0 +1,43 @@
+//! Refuses a run whose input the steps of an earlier run have changed.
+
+use crate::application::Kind;
+use crate::checkout::relative;
+use crate::input::{Cluster, Object};
+use crate::kubectl::arguments;
+use crate::output::{STEPS, is_own, one_line};
+use crate::{Disk, Options, argo, slug};
+
+/// The annotation of each object that the steps have stopped, and have not yet resumed or deleted.
+pub(crate) const STOPPED: &str = "convert.solar.opendefense.cloud/stopped";
+
+/// Fails during a move, when the objects no longer show how they ran.
+/// Also fails after a move into the same output, whose Registries and bindings a new result would drop.
+pub(crate) fn check(clusters: &[&Cluster], options: &Options, disk: &dyn Disk) -> Result<(), String> {
+    let objects = || clusters.iter().flat_map(|cluster| cluster.objects().map(move |it| (&cluster.name, it)));
+    if let Some((context, object)) = objects().find(|it| is_stopped(it.1)) {
+        return Err(one_line(&format!(
+            "the steps of an earlier run have stopped {} on {context}, so nothing is written: finish the steps in {STEPS} \
+             of that run's output. If you have taken them back, run `kubectl annotate {} {STOPPED}-`",
+            object.title(),
+            arguments(context, &[object])
+        )));
+    }
+    for name in objects().filter_map(|it| it.1.release()) {
+        let file = options.output.join("releases").join(format!("{}.yaml", slug(name, 63)));
+        if disk.text(&file).is_some_and(|it| is_own(&it)) {
+            let file = relative(&options.directory, &file);
+            return Err(format!(
+                "{file} has moved in already, so nothing is written: choose another --output"
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn is_stopped(object: &Object) -> bool {
+    object.metadata["annotations"][STOPPED].is_string()
+        && match Kind::of(&object.group, &object.kind) {
+            Some(Kind::Application) => argo::automated(&object.spec).is_none(),
+            _ => object.spec["suspend"] == true,
+        }
+}
