@@ -144,22 +144,27 @@ fn resources(
             ((found, encrypted), errors)
         }
     };
-    let faults = |found: &objects::Found| -> Vec<String> {
-        let single = found.iter().filter_map(|(file, object)| {
-            let fault = sops::examine(object, *has_key).and_then(|_| sops::check_places(object, &encrypted));
+    // Returns for each object whether Flux must decrypt it, and the faults of all.
+    let examine = |found: &objects::Found| {
+        let (mut are_encrypted, mut faults) = (Vec::new(), Vec::new());
+        for (file, object) in found {
+            let is_encrypted = sops::examine(object, *has_key);
+            are_encrypted.push(is_encrypted == Ok(true));
+            let fault = is_encrypted.and_then(|_| sops::check_places(object, &encrypted));
             let fault =
                 fault.map_err(|why| sops::with_title(object, &why)).and_then(|()| objects::check(object));
-            Some(format!("{file}: {}", fault.err()?))
-        });
-        single
-            .chain(objects::duplicates(found.iter().map(|(file, object)| (file.as_str(), object)), namespace))
-            .collect()
+            faults.extend(fault.err().map(|why| format!("{file}: {why}")));
+        }
+        let all = found.iter().map(|(file, object)| (file.as_str(), object));
+        faults.extend(objects::duplicates(all, namespace));
+        (are_encrypted, faults)
     };
-    errors.extend(faults(&found));
+    let (mut are_encrypted, faults) = examine(&found);
+    errors.extend(faults);
     if let Some(list) = patches.as_ref().filter(|_| errors.is_empty() && !found.is_empty()) {
         found = patches::apply(context, folder, &found, list)
             .map_err(|why| vec![format!("{shown}: spec.helm.patches cannot be applied: {why}")])?;
-        errors = faults(&found);
+        (are_encrypted, errors) = examine(&found);
     }
     if found.is_empty() && errors.is_empty() {
         errors.push(format!("{shown} has no objects, so its chart would remove all that clusters run of it"));
@@ -168,11 +173,10 @@ fn resources(
         return Err(errors);
     }
     let mut resources = Resources::new();
-    for (file, mut object) in found {
+    for ((file, mut object), is_encrypted) in found.into_iter().zip(are_encrypted) {
         let name = format!("{file}: {}", objects::title(&object));
         let mut doubts = annotations::translate(&mut object);
         doubts.extend(variables.doubt(&object));
-        let is_encrypted = sops::examine(&object, *has_key) == Ok(true);
         if is_encrypted {
             // kustomize-controller applies it, and so follows these.
             doubts.retain(|it| !it.starts_with("has kustomize.toolkit.fluxcd.io/"));
