@@ -1,7 +1,7 @@
 //! After a 429, all requests to that host pause.
 //!
-//! A registry that accepts some work between its refusals may cause any number of pauses. One that refuses the same work
-//! for [`PATIENCE`] causes no further ones, so that an account without quota cannot block the other accounts of the host.
+//! A registry that accepts some work between its refusals may cause any number of pauses. If it refuses the same work
+//! for [`PATIENCE`], it causes no further pauses, so that an account without quota cannot block the other accounts of the host.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};

@@ -46,7 +46,7 @@ impl Triggers for CachedRelease {
             wake_passed(cache, old.and_then(|old| old.rollout.as_deref()), new, to);
         }
         if let Some((old, new)) = old.zip(new) {
-            // Targets forget their workloads once the allowed revision is stable. Those that have it get no other news then.
+            // Targets forget their workloads once the allowed revision is stable. Nothing else wakes the Targets that already have it.
             let is_settled = |it: &Self| {
                 it.rollout_state().is_some_and(|state| it.allowed_empty.as_deref() == Some(&*state.stable))
             };

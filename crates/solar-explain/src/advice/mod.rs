@@ -89,7 +89,7 @@ pub fn of(explanation: &Explanation) -> Advice {
         ),
         (Cause::Host { host: address, is_plain }, _) => return host(address, *is_plain),
         (Cause::NoRepository(_), _) => (
-            "Create the repository, or let the registry create repositories on a push. Each Target and each Release needs one, and the command lists those that are known so far. Pushes continue within five minutes.",
+            "Create the repository, or let the registry create repositories on a push. Each Target and each Release needs one, and the command lists the repositories known so far. Pushes continue within five minutes.",
             "kubectl get rendertasks -A -o custom-columns=HOST:.spec.baseURL,REPOSITORY:.spec.repository"
                 .to_owned(),
             "troubleshoot#a-missing-repository",

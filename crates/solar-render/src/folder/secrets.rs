@@ -24,7 +24,7 @@ pub(super) fn is_marked(object: &JsonObject) -> bool {
     object.contains_key(MARK)
 }
 
-/// Makes the template in `files` a helper of the one that prints the Kustomizations.
+/// Turns the template in `files` into a helper, and adds the template that prints the Kustomizations.
 pub(super) fn wrap(files: &mut Files) {
     let inner = files.insert(TEMPLATE_PATH.to_owned(), TEMPLATE.as_bytes().to_vec());
     files.insert("templates/_objects.tpl".to_owned(), inner.unwrap_or_default());
