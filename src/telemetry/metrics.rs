@@ -14,6 +14,7 @@ use solar_explain::triage::Severity;
 
 use crate::actors::kinds::{all_actors, kinds};
 use crate::actors::registry_actor;
+use crate::actors::watch::barrier::Fallback;
 
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -141,6 +142,11 @@ pub const FAMILIES: &[Family] = &[
         "solar_availability_tokens",
         &[],
         "Tokens available for availability checks. 10 are added per second, up to 20.",
+    ),
+    counter(
+        "solar_barrier_fallbacks_total",
+        &["kind", "reason"],
+        "Steps of a cleanup that listed objects because the cache was not known to be current, by reason: no_bookmark (usually an old etcd), error, timeout or incomplete_cache.",
     ),
     gauge("solar_build_info", &["version"], "Always 1. The label is the version of the controller."),
     gauge(
@@ -317,7 +323,7 @@ pub fn record() -> Result<PrometheusHandle, Box<dyn std::error::Error + Send + S
     Ok(handle)
 }
 
-/// Creates the series of the counters that alerts use. Prometheus sees no increase in the first sample of a series.
+/// Creates the series of the counters whose first increase matters. Prometheus sees no increase in the first sample of a series.
 fn start_counters() {
     let objects = || kinds().iter().map(|kind| kind.name);
     for kind in all_actors().iter().map(|kind| kind.0).chain([registry_actor::KIND]) {
@@ -332,6 +338,7 @@ fn start_counters() {
                 .increment(0);
         }
     }
+    Fallback::start_counters();
     metrics::counter!("solar_events_dropped_total").increment(0);
     metrics::counter!("solar_renders_total", "kind" => "RenderTask", "result" => "success").increment(0);
     metrics::counter!("solar_tag_deletions_total", "result" => "failure").increment(0);

@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb, WatchFault};
+use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use serde_json::{Map, Value, json};
+use tempfile::NamedTempFile;
 use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, object, pass, ready, tag, until_all_gone,
 };
@@ -13,6 +15,7 @@ use test_support::{REGISTRY, Simulation, on_paused_time, options, start};
 use tokio::time::Instant;
 
 use crate::quick::artifacts::user_artifact;
+use crate::servers::metrics::Scraped;
 
 /// Counts the lists for which the API server would read a whole namespace.
 fn count_scans(sim: &Simulation) -> Arc<AtomicUsize> {
@@ -144,5 +147,103 @@ fn an_empty_list_without_a_version_delays_no_deletion() {
         sim.until("the artifact is gone", |sim| sim.server.count("RenderArtifact") == 0).await;
         assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
         sim.shut_down().await;
+    });
+}
+
+/// A fleet with the log and the metrics of its controller.
+struct Monitored {
+    sim: Simulation,
+    log: NamedTempFile,
+    metrics: PrometheusHandle,
+}
+
+impl Monitored {
+    /// Runs `story` with the ready Targets `edge-0` to `edge-11`.
+    fn run(story: impl AsyncFnOnce(&Self) + Send + 'static) {
+        on_paused_time(|| async {
+            let log = NamedTempFile::new().unwrap();
+            let subscriber = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN);
+            let subscriber = subscriber.with_writer(Arc::new(log.reopen().unwrap())).finish();
+            // With only one subscriber, tracing lets another thread disable a log line for all threads.
+            let _second = tracing::Dispatch::new(tracing_subscriber::registry());
+            let _logging = tracing::subscriber::set_default(subscriber);
+            let recorder = PrometheusBuilder::new().build_recorder();
+            let _recording = metrics::set_default_local_recorder(&recorder);
+            let sim = Simulation::new();
+            install_platform(&sim);
+            for number in 0..12 {
+                install_target(&sim, &format!("edge-{number}"), "charts");
+            }
+            sim.until("all Targets are ready", Simulation::all_ready).await;
+            let fleet = Self { sim, log, metrics: recorder.handle() };
+            story(&fleet).await;
+            fleet.sim.shut_down().await;
+        });
+    }
+
+    /// Deletes these Targets one after another, and runs `meanwhile` during each cleanup.
+    async fn delete(&self, numbers: std::ops::Range<usize>, meanwhile: impl AsyncFn()) {
+        for name in numbers.map(|number| format!("edge-{number}")) {
+            delete_target(&self.sim, &name).await;
+            meanwhile().await;
+            let is_gone = |sim: &Simulation| sim.server.get_object("Target", "fleet", &name).is_none();
+            self.sim.until("the Target is gone", is_gone).await;
+            pass(Duration::from_mins(1)).await;
+        }
+    }
+
+    fn withhold_bookmarks(&self) {
+        let fault = Fault::Watch(WatchFault { withhold_bookmarks: true, ..WatchFault::default() });
+        self.sim.server.add_fault(FaultRule::new(fault).verb(Verb::Watch));
+    }
+
+    fn fallbacks(&self, labels: &[(&str, &str)]) -> f64 {
+        Scraped::read(&self.metrics.render()).sum("solar_barrier_fallbacks_total", labels)
+    }
+
+    fn warnings(&self) -> usize {
+        let log = std::fs::read_to_string(self.log.path()).unwrap();
+        log.lines().filter(|it| it.contains("3.4.31") && it.contains("3.5.13")).count()
+    }
+}
+
+#[test]
+fn missing_bookmarks_cause_one_warning_and_are_counted_each_time() {
+    Monitored::run(async |fleet| {
+        fleet.delete(0..4, async || {}).await;
+        assert!(fleet.fallbacks(&[]) < 0.5, "a healthy cleanup: {}", fleet.fallbacks(&[]));
+        assert_eq!(fleet.warnings(), 0);
+
+        fleet.withhold_bookmarks();
+        for numbers in [4..8, 8..12] {
+            let before = fleet.fallbacks(&[]);
+            fleet.delete(numbers, async || {}).await;
+            let counted = fleet.fallbacks(&[("reason", "no_bookmark")]) - before;
+            assert!(counted >= 4.0, "each of four Targets needs a list: {counted}");
+            assert_eq!(fleet.warnings(), 1);
+        }
+    });
+}
+
+#[test]
+fn restarts_of_the_api_server_neither_cause_nor_use_up_the_warning_about_bookmarks() {
+    Monitored::run(async |fleet| {
+        let server = &fleet.sim.server;
+        let restart = async || {
+            // The second watch of a round now waits for its bookmark.
+            pass(Duration::from_millis(500)).await;
+            server.set_faults(FaultPlan::new().rule(FaultRule::new(Fault::Refuse)));
+            server.cut_watches(|_| true);
+            pass(Duration::from_secs(40)).await;
+            server.set_faults(FaultPlan::new());
+        };
+        fleet.delete(0..4, restart).await;
+        assert!(fleet.fallbacks(&[]) >= 4.0, "each restart fails a round: {}", fleet.fallbacks(&[]));
+        assert!(fleet.fallbacks(&[("reason", "no_bookmark")]) < 0.5);
+        assert_eq!(fleet.warnings(), 0);
+
+        fleet.withhold_bookmarks();
+        fleet.delete(4..8, async || {}).await;
+        assert_eq!(fleet.warnings(), 1);
     });
 }

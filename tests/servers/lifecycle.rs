@@ -110,6 +110,7 @@ fn assert_metrics(cluster: &TestCluster, program: &Program) {
         "solar_availability_checks_total",
         "solar_availability_queue",
         "solar_availability_tokens",
+        "solar_barrier_fallbacks_total",
         "solar_build_info",
         "solar_gate_queue",
         "solar_gate_slots_in_use",

@@ -11,7 +11,7 @@ mod enrolment;
 mod gate;
 mod idle;
 mod lifecycle;
-mod metrics;
+pub mod metrics;
 mod permissions;
 mod pipeline;
 mod pods;

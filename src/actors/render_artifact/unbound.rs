@@ -40,13 +40,20 @@ pub(super) async fn read(
     let (app, name, version) = (&ctx.app, &ctx.key.object, &*artifact.meta.resource_version);
     let asked = ctx.memory().asked.take().filter(|it| *it.version == *version);
     let seems_unbound = with_view(ctx, |view, _| view.bindings.is_empty());
-    if seems_unbound && let Some(barrier) = barrier::of::<RenderBinding>(app, Some(&name.namespace)) {
-        let asked = asked.unwrap_or_else(|| Asked { ticket: barrier.ask(&ctx.key), version: version.into() });
-        let Some(has_passed) = barrier.answer(asked.ticket) else {
-            ctx.memory().asked = Some(asked);
-            return Ok(Reading::Waits);
+    if seems_unbound {
+        let proof = match barrier::of::<RenderBinding>(app, Some(&name.namespace)) {
+            Ok(barrier) => {
+                let asked =
+                    asked.unwrap_or_else(|| Asked { ticket: barrier.ask(&ctx.key), version: version.into() });
+                let Some(answer) = barrier.answer(asked.ticket) else {
+                    ctx.memory().asked = Some(asked);
+                    return Ok(Reading::Waits);
+                };
+                answer
+            }
+            Err(reason) => Err(reason),
         };
-        if has_passed && !has_cached_binding(app, name) {
+        if barrier::accept::<RenderBinding>(proof) && !has_cached_binding(app, name) {
             let found = app.api.get::<RenderArtifact>(name).await?;
             if let Some(found) = found.filter(|it| it.metadata.resource_version.as_deref() == Some(version)) {
                 keep_artifact(ctx, &found);

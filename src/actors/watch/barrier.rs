@@ -10,6 +10,8 @@
 //! A round that fails proves nothing, and the caller lists the objects instead. The next round then gets only one attempt, because
 //! some networks never keep a watch open until its bookmark, and each step of a cleanup would wait in vain.
 
+mod fallback;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -23,6 +25,8 @@ use solar_core::triggers::Triggers;
 use tokio::sync::Notify;
 use tokio::sync::watch::Sender;
 
+pub(crate) use self::fallback::Fallback;
+use self::fallback::{Streak, Warning};
 use crate::actors::app::App;
 use crate::actors::observed::WatchName;
 use crate::adapters::kubernetes::{Namespaced, Seen, kind_name};
@@ -40,7 +44,10 @@ const KINDS: [&str; 3] = ["ReleaseBinding", "RenderBinding", "RenderTask"];
 
 /// The barriers of all watches.
 #[derive(Default)]
-pub struct Barriers(Mutex<BTreeMap<WatchName, Arc<Barrier>>>);
+pub struct Barriers {
+    by_watch: Mutex<BTreeMap<WatchName, Arc<Barrier>>>,
+    warning: Warning,
+}
 
 /// The barrier of one watch.
 #[derive(Default)]
@@ -83,7 +90,7 @@ pub struct Ticket(u64);
 struct Round {
     /// The last ticket before its beginning.
     serves: Ticket,
-    has_passed: bool,
+    result: Result<(), Fallback>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -93,7 +100,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 impl Barriers {
     /// Returns the barrier of the watch `name`, which must [serve](Barrier::serve) it. It outlasts a restart of the watch.
     pub(super) fn open(&self, name: WatchName) -> Arc<Barrier> {
-        let barrier = lock(&self.0).entry(name).or_default().clone();
+        let barrier = lock(&self.by_watch).entry(name).or_default().clone();
         barrier.shows(Shown::Listing);
         barrier
     }
@@ -101,22 +108,30 @@ impl Barriers {
 
 /// Returns the barrier for the objects `K` in `namespace`, or in all. There is none if they are not watched, if their version is
 /// unknown, or if the cache cannot read one of them, because that may be the one in question.
-pub fn of<K: Namespaced>(app: &App, namespace: Option<&Arc<str>>) -> Option<Arc<Barrier>> {
+pub(crate) fn of<K: Namespaced>(app: &App, namespace: Option<&Arc<str>>) -> Result<Arc<Barrier>, Fallback> {
     let kind = kind_name::<K>();
     let is_in_scope = |it: &Arc<str>| namespace.is_none_or(|namespace| namespace == it);
     if app.cache.read().unreadable.names(kind).any(|it| is_in_scope(&it.namespace)) {
-        return None;
+        return Err(Fallback::IncompleteCache);
     }
-    let barriers = lock(&app.barriers.0);
+    let barriers = lock(&app.barriers.by_watch);
     let barrier = barriers.get(&(kind, None)).or_else(|| barriers.get(&(kind, namespace.cloned())));
-    barrier.filter(|it| *it.shown.borrow() != Shown::Unknown).cloned()
+    barrier.filter(|it| *it.shown.borrow() != Shown::Unknown).cloned().ok_or(Fallback::IncompleteCache)
 }
 
 /// Waits until the cache has all objects `K` in `namespace`, or in all, that exist now. Returns `false` if that is not known.
 pub async fn pass<K: Namespaced>(app: &App, namespace: Option<&Arc<str>>) -> bool {
-    let Some(barrier) = of::<K>(app, namespace) else { return false };
-    // The round may bring an object that cannot be read.
-    barrier.pass().await && of::<K>(app, namespace).is_some()
+    let proof = async {
+        of::<K>(app, namespace)?.pass().await?;
+        // The round may bring an object that cannot be read.
+        of::<K>(app, namespace).map(drop)
+    };
+    accept::<K>(proof.await)
+}
+
+/// Returns whether `proof` lets a step trust the cache of `K`. Otherwise the step must list the objects, which is counted here.
+pub(crate) fn accept<K: Namespaced>(proof: Result<(), Fallback>) -> bool {
+    proof.inspect_err(|reason| reason.count(kind_name::<K>())).is_ok()
 }
 
 impl Barrier {
@@ -136,24 +151,24 @@ impl Barrier {
         self.ticket()
     }
 
-    /// Returns whether a round for `ticket` has passed, or `None` until one has ended.
-    pub fn answer(&self, ticket: Ticket) -> Option<bool> {
-        lock(&self.last_round).filter(|it| it.serves >= ticket).map(|it| it.has_passed)
+    /// Returns the result of a round for `ticket`, or `None` until one has ended.
+    pub(crate) fn answer(&self, ticket: Ticket) -> Option<Result<(), Fallback>> {
+        lock(&self.last_round).filter(|it| it.serves >= ticket).map(|it| it.result)
     }
 
-    async fn pass(&self) -> bool {
+    async fn pass(&self) -> Result<(), Fallback> {
         let ticket = self.ticket();
         let answer = async {
             loop {
                 let ended = self.round_has_ended.notified();
                 match self.answer(ticket) {
-                    Some(has_passed) => return has_passed,
+                    Some(result) => return result,
                     None => ended.await,
                 }
             }
         };
         // A round may be under way, and the watch may have ended.
-        tokio::time::timeout(2 * ROUND_TIMEOUT, answer).await.unwrap_or(false)
+        tokio::time::timeout(2 * ROUND_TIMEOUT, answer).await.unwrap_or(Err(Fallback::Timeout))
     }
 
     /// Notes how far the cache has come.
@@ -168,6 +183,7 @@ impl Barrier {
         R: Triggers + for<'a> From<&'a K>,
     {
         let (mut asked, mut served) = (self.asked.subscribe(), Ticket::default());
+        let mut streak = Streak::default();
         while asked.wait_for(|it| *it > served).await.is_ok() {
             tokio::time::timeout(LIST_TIMEOUT, self.until(|it| it != Shown::Listing)).await.ok();
             let waiting = {
@@ -175,9 +191,12 @@ impl Barrier {
                 served = *self.asked.borrow();
                 std::mem::take(&mut *waiting)
             };
-            let may_retry = lock(&self.last_round).is_none_or(|it| it.has_passed);
+            let may_retry = lock(&self.last_round).is_none_or(|it| it.result.is_ok());
+            // The timeout usually interrupts a retry, so the last complete attempt has the reason.
+            let mut reason = Fallback::Timeout;
             let round = tokio::time::timeout(ROUND_TIMEOUT, async {
-                while self.attempt(watched).await.is_none() {
+                while let Err(failure) = self.attempt(watched).await {
+                    reason = failure;
                     if !may_retry || *self.shown.borrow() == Shown::Unknown {
                         return false;
                     }
@@ -186,13 +205,17 @@ impl Barrier {
                 true
             });
             let has_passed = round.await.unwrap_or(false);
+            let result = if has_passed { Ok(()) } else { Err(reason) };
             if !has_passed {
                 tracing::debug!(
                     kind = kind_name::<K>(),
+                    reason = reason.as_str(),
                     "the cache is not known to be current, so objects are listed"
                 );
             }
-            *lock(&self.last_round) = Some(Round { serves: served, has_passed });
+            streak = streak.after(result);
+            app.barriers.warning.consider(kind_name::<K>(), streak);
+            *lock(&self.last_round) = Some(Round { serves: served, result });
             self.round_has_ended.notify_waiters();
             for actor in waiting {
                 app.actors.wake_for(&actor, ReconcileReason::RelatedChange, None);
@@ -200,24 +223,24 @@ impl Barrier {
         }
     }
 
-    async fn attempt<K, R>(&self, watched: &kube::Api<Seen<K, R>>) -> Option<()>
+    async fn attempt<K, R>(&self, watched: &kube::Api<Seen<K, R>>) -> Result<(), Fallback>
     where
         K: Namespaced,
         R: Triggers + for<'a> From<&'a K>,
     {
-        let Shown::Version(cached) = *self.shown.borrow() else { return None };
-        let current = current_version(watched).await?;
+        let Shown::Version(cached) = *self.shown.borrow() else { return Err(Fallback::IncompleteCache) };
+        let current = current_version(watched).await.ok_or(Fallback::Error)?;
         if current < cached {
             self.shows(Shown::Listing);
             self.must_list.notify_one();
-            return None;
+            return Err(Fallback::IncompleteCache);
         }
         let needed = tokio::select! {
             biased;
-            _ = self.until_shown(current) => return Some(()),
+            _ = self.until_shown(current) => return Ok(()),
             last = last_change(watched, cached, current) => last?,
         };
-        self.until_shown(needed).await
+        self.until_shown(needed).await.ok_or(Fallback::IncompleteCache)
     }
 
     async fn until_shown(&self, needed: u64) -> Option<()> {
@@ -245,24 +268,26 @@ where
 }
 
 /// Returns the version that a cache at `cached` must reach to have all changes up to `current`.
-async fn last_change<K, R>(api: &kube::Api<Seen<K, R>>, cached: u64, current: u64) -> Option<u64>
+async fn last_change<K, R>(api: &kube::Api<Seen<K, R>>, cached: u64, current: u64) -> Result<u64, Fallback>
 where
     K: Namespaced,
     R: Triggers + for<'a> From<&'a K>,
 {
-    let events = api.watch(&WatchParams::default().timeout(WATCH_SECONDS), &cached.to_string()).await.ok()?;
-    let (mut events, mut last) = (pin!(events), cached);
+    let events = api.watch(&WatchParams::default().timeout(WATCH_SECONDS), &cached.to_string()).await;
+    let (mut events, mut last) = (pin!(events.map_err(|_| Fallback::Error)?), cached);
+    let parse = |version: &str| version.parse::<u64>().map_err(|_| Fallback::Error);
     loop {
-        let reached: u64 = match events.next().await?.ok()? {
-            WatchEvent::Added(it) | WatchEvent::Modified(it) | WatchEvent::Deleted(it) => {
-                last = it.version().parse().ok()?;
+        let reached = match events.next().await {
+            Some(Ok(WatchEvent::Added(it) | WatchEvent::Modified(it) | WatchEvent::Deleted(it))) => {
+                last = parse(it.version())?;
                 last
             }
-            WatchEvent::Bookmark(it) => it.metadata.resource_version.parse().ok()?,
-            WatchEvent::Error(_) => return None,
+            Some(Ok(WatchEvent::Bookmark(it))) => parse(&it.metadata.resource_version)?,
+            None | Some(Err(kube::Error::ReadEvents(_))) => return Err(Fallback::NoBookmark),
+            Some(Ok(WatchEvent::Error(_)) | Err(_)) => return Err(Fallback::Error),
         };
         if reached >= current {
-            return Some(last);
+            return Ok(last);
         }
     }
 }
