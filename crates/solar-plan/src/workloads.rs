@@ -47,7 +47,36 @@ pub(super) struct Workload {
 pub(super) struct Workloads {
     /// By Release, content and identity.
     described: BTreeMap<(ObjectName, PayloadHash, Option<String>), Workload>,
-    sources: BTreeSet<Rc<Settings>>,
+    sources: BTreeMap<Vec<(String, String)>, Rc<Settings>>,
+}
+
+/// The values that a workload takes from its Target.
+pub(super) struct Taken {
+    /// As JSON.
+    own: Arc<str>,
+    /// The path of each, and where it comes from.
+    sources: Vec<(String, String)>,
+    /// Whether the Target has all that it needs.
+    pub is_complete: bool,
+}
+
+impl Taken {
+    pub(super) fn of(wanted: &TargetValues, userdata: &JsonObject) -> Self {
+        let is_absent = |rule: &api::ValueFromTarget| {
+            let alone = TargetValues { rules: vec![rule.clone()], ..wanted.clone() };
+            values::from_target(&alone, userdata).is_ok_and(|values| values.is_empty())
+        };
+        let used = wanted.rules.iter().filter(|rule| !(rule.optional && is_absent(rule)));
+        let source = |rule: &api::ValueFromTarget| {
+            (format!("values.{}", rule.to), format!("<{}>", rule.format.as_ref().unwrap_or(&rule.from)))
+        };
+        let own = values::from_target(wanted, userdata);
+        Self {
+            is_complete: own.is_ok(),
+            own: serde_json::Value::Object(own.unwrap_or_default()).to_string().into(),
+            sources: used.map(source).collect(),
+        }
+    }
 }
 
 /// Returns how Helm installs a Release with this `spec` and these `values`. `chart` is the entrypoint of its version, unless
@@ -107,7 +136,8 @@ impl Workloads {
         &mut self,
         accepted: &Accepted,
         (spec, chart): (&api::ReleaseSpec, Option<&api::ResourceAccess>),
-        (target, userdata): (&CachedTarget, &JsonObject),
+        target: &CachedTarget,
+        taken: Option<Taken>,
     ) -> Workload {
         let (name, content) = (&accepted.release.meta.name, &accepted.release.content);
         let key = (name.clone(), content.values_for(&target.labels).0, accepted.identity.clone());
@@ -122,8 +152,7 @@ impl Workloads {
             )
         });
         let workload = Workload { unique_name: accepted.unique_name.clone(), ..shared.clone() };
-        let taken = content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, target));
-        self.with_values(workload, taken.as_ref(), userdata)
+        self.with_values(workload, taken)
     }
 
     /// Returns the workloads in the last bootstrap chart of `target`, or `None` if one of its RenderTasks is gone.
@@ -148,7 +177,8 @@ impl Workloads {
                 Workload::of_chart(&name, config, release_name(entry.identity.as_deref(), unique_name))
             });
             let workload = Workload { unique_name: unique_name.clone(), ..shared.clone() };
-            let mut workload = self.with_values(workload, entry.target_values.as_ref(), &input.userdata);
+            let taken = entry.target_values.as_ref().map(|it| Taken::of(it, &input.userdata));
+            let mut workload = self.with_values(workload, taken);
             if entry.held_values.is_some() {
                 workload.own =
                     Some(json!(values::of_entry(entry, &input.userdata).ok()??).to_string().into());
@@ -159,26 +189,11 @@ impl Workloads {
     }
 
     /// Adds the values that `workload` has `taken` from its Target.
-    fn with_values(
-        &mut self,
-        workload: Workload,
-        taken: Option<&TargetValues>,
-        userdata: &JsonObject,
-    ) -> Workload {
-        let Some(taken) = taken else { return workload };
-        let is_absent = |rule: &api::ValueFromTarget| {
-            let alone = TargetValues { rules: vec![rule.clone()], ..taken.clone() };
-            values::from_target(&alone, userdata).is_ok_and(|values| values.is_empty())
-        };
-        let used = taken.rules.iter().filter(|rule| !(rule.optional && is_absent(rule)));
-        let source = |rule: &api::ValueFromTarget| {
-            (format!("values.{}", rule.to), format!("<{}>", rule.format.as_ref().unwrap_or(&rule.from)))
-        };
-        let sources: Settings = used.map(source).collect();
-        let sources = self.sources.get(&sources).cloned().unwrap_or_else(|| Rc::new(sources));
-        self.sources.insert(sources.clone());
-        let own = values::from_target(taken, userdata).unwrap_or_default();
-        Workload { own: Some(serde_json::Value::Object(own).to_string().into()), sources, ..workload }
+    fn with_values(&mut self, workload: Workload, taken: Option<Taken>) -> Workload {
+        let Some(Taken { own, sources, .. }) = taken else { return workload };
+        let sources =
+            self.sources.entry(sources).or_insert_with_key(|it| Rc::new(it.iter().cloned().collect()));
+        Workload { own: Some(own), sources: sources.clone(), ..workload }
     }
 }
 

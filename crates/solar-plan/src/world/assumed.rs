@@ -26,8 +26,8 @@ impl World {
         let doubts = faults.map(|why| format!("the earlier state may not be what runs: {why}")).collect();
         let mut outcome = world.outcome(then);
         outcome.is_assumed = true;
-        if let Installed::ToBeAssumed(installations) = std::mem::take(&mut world.installed) {
-            world.installed = Installed::Assumed(installations);
+        if let Installed::ToBeAssumed(pasts) = std::mem::take(&mut world.installed) {
+            world.installed = Installed::Assumed(pasts);
         }
         for manifest @ Manifest { kind, name, .. } in manifests {
             // The next manifest replaces all labels and annotations.

@@ -1,11 +1,12 @@
 //! The objects of the management cluster, with or without the manifests.
 
+mod alike;
 mod assumed;
+mod previews;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use kube::Client;
@@ -23,11 +24,12 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::{self, CachedRevision, Stages};
 use solar_core::share::Share;
 use solar_core::table::IndexKey;
-use solar_core::target::{self, CachedTarget, HoldReason, Installation, Preview, Start, TargetOptions};
+use solar_core::target::{CachedTarget, HoldReason};
 use solar_core::triggers::Triggers as _;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
+use self::previews::{Installed, Past, Previewed};
 use super::apply::{Applied, apply};
 use super::manifests::{EDITABLE, Manifest};
 use super::workloads::{Charts, Workload, Workloads};
@@ -42,34 +44,10 @@ pub(super) struct World {
     /// The stored objects that manifests replace.
     replaced: BTreeMap<(&'static str, ObjectName), Value>,
     installed: Installed,
+    /// The Targets that a ReleaseBinding has named before its manifest was applied.
+    left_by_bindings: BTreeSet<ObjectName>,
     /// Whether the plan looks up the versions that the controller has not.
     pub looks_up: bool,
-}
-
-/// What says which workloads the clusters run.
-#[derive(Default)]
-enum Installed {
-    /// The RenderTasks.
-    #[default]
-    Recorded,
-    /// Nothing yet. The next outcome fills it in.
-    ToBeAssumed(BTreeMap<ObjectName, Installation>),
-    /// An earlier outcome.
-    Assumed(BTreeMap<ObjectName, Installation>),
-}
-
-impl Installed {
-    fn of(&self, target: &CachedTarget) -> Start {
-        match self {
-            Self::Recorded => Start::Recorded,
-            Self::ToBeAssumed(_) => Start::Nothing,
-            Self::Assumed(all) => {
-                let inherited = || target.former_names.iter().rev().find_map(|it| all.get(it)).cloned();
-                let own = all.get(&target.meta.name).cloned();
-                own.or_else(inherited).map_or(Start::Recorded, Start::Assumed)
-            }
-        }
-    }
 }
 
 /// What may be wrong in a manifest, although it changes no workload.
@@ -255,6 +233,7 @@ impl World {
         if let (Some(earlier), Some(edited)) = (earlier, self.snapshot.cache.release_bindings.get(name)) {
             let mut edited = CachedReleaseBinding::clone(edited);
             edited.before_insert(Some(&earlier), true);
+            self.left_by_bindings.extend(edited.former_targets.iter().cloned());
             self.snapshot.cache.insert(edited);
         }
         if let Some(unreadable) = self.snapshot.cache.unreadable.get(kind, name) {
@@ -295,27 +274,26 @@ impl World {
                 cache.insert(CachedProfile { status: Packed::of(&status), ..profile });
             }
         }
-        let options = TargetOptions { removal_delay: Duration::ZERO, ..TargetOptions::standard() };
-        let (mut targets, mut workloads, none) = (BTreeMap::new(), Workloads::default(), JsonObject::new());
-        let all: Vec<_> = cache.targets.iter().filter(|it| !it.meta.terminating).cloned().collect();
-        for name in all.iter().map(|it| &it.meta.name) {
-            for step in profile::decide(cache, name, None) {
-                bind(cache, name, step, now);
+        let live = cache.targets.iter().filter(|it| !it.meta.terminating);
+        for name in live.map(|it| it.meta.name.clone()).collect::<Vec<_>>() {
+            for step in profile::decide(cache, &name, None) {
+                bind(cache, &name, step, now);
             }
         }
-        let userdata = |target: &CachedTarget| objects.userdata.get(&target.meta.name).unwrap_or(&none);
-        let previews = solar_build::parallel::map(&all, |target| {
-            target::preview(cache, (target, userdata(target)), self.installed.of(target), &options, now)
-        });
-        for (target, preview) in all.into_iter().zip(previews) {
-            let Preview { releases, held, staying, limits, obstacle, is_replaced, installation } = preview;
-            let (name, own) = (target.meta.name.clone(), (&*target, userdata(&target)));
+        let (mut targets, mut workloads) = (BTreeMap::new(), Workloads::default());
+        let (cache, objects) = (&self.snapshot.cache, &self.objects);
+        for Previewed { target, preview, model, taken } in self.previews(now) {
+            let name = target.meta.name.clone();
             if let Installed::ToBeAssumed(all) = &mut self.installed {
-                all.extend(installation.map(|it| (name.clone(), it)));
+                let userdata = objects.userdata.get(&name).cloned().unwrap_or_default();
+                all.insert(
+                    name.clone(),
+                    Past { target: target.clone(), userdata, preview: preview.clone(), model },
+                );
             }
-            let wanted = releases.iter().map(|it| {
+            let wanted = preview.releases.iter().zip(taken).map(|(it, taken)| {
                 let spec = &objects.releases[&it.release.meta.name].spec;
-                workloads.wanted(it, (spec, objects.entrypoints.get(&it.version.meta.name)), own)
+                workloads.wanted(it, (spec, objects.entrypoints.get(&it.version.meta.name)), &target, taken)
             });
             let wanted: Vec<_> = wanted.collect();
             let bound: BTreeSet<_> = cache
@@ -324,7 +302,7 @@ impl World {
                 .map(|it| it.release.clone())
                 .collect();
             let is_behind =
-                matches!(self.installed, Installed::Recorded) && (obstacle.is_some() || !held.is_empty());
+                self.installed.is_recorded() && (preview.obstacle.is_some() || !preview.held.is_empty());
             let delivered =
                 is_behind.then(|| workloads.delivered(&target, &bound, &objects.charts)).flatten();
             let revisions = bound
@@ -338,11 +316,11 @@ impl World {
                     bound,
                     revisions,
                     wanted,
-                    held,
-                    staying,
-                    limits,
-                    obstacle,
-                    is_replaced,
+                    held: preview.held.clone(),
+                    staying: preview.staying.clone(),
+                    limits: preview.limits.clone(),
+                    obstacle: preview.obstacle.clone(),
+                    is_replaced: preview.is_replaced,
                     delivered,
                 },
             );
