@@ -1,7 +1,9 @@
 //! The time and the memory of `plan` without a cluster, for a change to one of 50 Releases. The argument is the number of
-//! Targets, 1,000 by default. It needs `make tools`. Prints figures and asserts nothing about them.
+//! Targets, 1,000 by default. It needs `make tools`. If `BASELINE` names another build of the program, the two take turns.
+//! Prints figures and asserts nothing about them.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement on the machine's clock")]
 
+use std::ffi::OsStr;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -30,18 +32,28 @@ fn main() {
     let path = format!("{}:{}", bin.display(), repository.output("printenv", &["PATH"]).trim());
 
     println!("{count} Targets with {RELEASES} Releases each, of which one changes; medians of {ROUNDS} runs");
-    for flags in [&[][..], &["--render"]] {
-        std::fs::write(&log, "").unwrap();
-        let mut runs: Vec<_> = (0..ROUNDS).map(|_| measure(&repository, &path, flags)).collect();
-        runs.sort_unstable();
-        let ((took, peak), calls) = (runs[ROUNDS / 2], std::fs::read(&log).unwrap().len() / ROUNDS);
-        println!(
-            "plan {:<9}{:>6.2} s{:>5} MiB{calls:>4} calls of Helm",
-            flags.concat(),
-            took.as_secs_f64(),
-            peak >> 10
-        );
-    }
+    let baseline = std::env::var_os("BASELINE").map(|program| ("baseline", program));
+    let builds: Vec<_> = baseline.into_iter().chain([("this build", "solar-controller".into())]).collect();
+    let row = |title: &str, flags: &[&str]| {
+        let mut runs = vec![Vec::new(); builds.len()];
+        for _ in 0..ROUNDS {
+            for ((_, program), runs) in builds.iter().zip(&mut runs) {
+                std::fs::write(&log, "").unwrap();
+                let (took, peak) = measure(&repository, program, &path, flags);
+                runs.push((took, peak, std::fs::read(&log).unwrap().len()));
+            }
+        }
+        for ((build, _), mut runs) in builds.iter().zip(runs) {
+            runs.sort_unstable();
+            let (took, peak, calls) = runs[ROUNDS / 2];
+            let (took, peak) = (took.as_secs_f64(), peak >> 10);
+            println!("{title:<30}{build:<11}{took:>6.2} s{peak:>5} MiB{calls:>4} calls of Helm");
+        }
+    };
+    row("plan", &[]);
+    row("plan --render", &["--render"]);
+    repository.write("apps/app-0/new.yaml", config_map("new", "text: a"));
+    row("plan --render, a new object", &["--render"]);
 }
 
 /// Half of the Releases take a value from each Target. All have an override and stages.
@@ -75,8 +87,8 @@ fn write_fleet(repository: &Repository, count: usize) {
 }
 
 /// Returns the time of one run, and its peak memory in KiB.
-fn measure(repository: &Repository, path: &str, flags: &[&str]) -> (Duration, u64) {
-    let mut command = repository.command("solar-controller");
+fn measure(repository: &Repository, program: &OsStr, path: &str, flags: &[&str]) -> (Duration, u64) {
+    let mut command = repository.command(program.to_str().unwrap());
     command.args(["plan", "--from-git", "HEAD", "-R", "-f", "fleet"]).args(flags).env("PATH", path);
     let (began, mut peak) = (Instant::now(), 0);
     let mut child = command.stdout(Stdio::null()).spawn().unwrap();

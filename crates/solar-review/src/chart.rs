@@ -6,7 +6,8 @@ use bytes::Bytes;
 use component_model::ChartMetadata;
 use serde_json::Value;
 
-use crate::{Address, edited};
+use crate::objects::Key;
+use crate::{Address, edited, listed};
 
 /// With a longer name and version, the length of Flux's digest decides whether they fit into a label.
 const MAX_SHORT_TITLE: usize = 50;
@@ -46,6 +47,10 @@ pub struct Chart {
     pub(crate) has_remote_schema: bool,
     /// What it depends on, and only a cluster has.
     pub(crate) unseen: Vec<&'static str>,
+    /// Whether it may have a folder `crds`.
+    pub(crate) may_have_crds: bool,
+    /// All objects that it can render, if its files [list](listed::objects) them. Then it has no random fields either.
+    pub(crate) listed: Option<Vec<Key>>,
     /// For a chart of `build` with variants, the file of each.
     variants: BTreeMap<String, String>,
 }
@@ -86,6 +91,9 @@ impl Chart {
             has_lookup: calls("lookup"),
             reads_clock: calls("now"),
             has_remote_schema,
+            may_have_crds: has_packed_subchart
+                || files.keys().any(|path| path.split('/').any(|it| it == "crds")),
+            listed: listed::objects(&files),
             variants: folder
                 .and_then(|mut it| serde_json::from_value(it["variants"].take()).ok())
                 .unwrap_or_default(),
@@ -94,7 +102,8 @@ impl Chart {
     }
 
     /// Returns the file with the objects that the value `variant` picks. Equal variants share a file.
-    pub(crate) fn variant(&self, value: &Value) -> Option<&str> {
+    pub(crate) fn variant(&self, value: impl FnOnce() -> Value) -> Option<&str> {
+        let value = (!self.variants.is_empty()).then(value)?;
         let name = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let named = self.variants.get(&name).filter(|_| !value.is_null());
         named.or_else(|| self.variants.get("default")).map(String::as_str)

@@ -51,6 +51,13 @@ pub struct Setup {
     pub settings: WorkloadSettings,
 }
 
+impl Setup {
+    /// Helm knows an owner by these two names.
+    pub(crate) fn is_one_owner_with(&self, other: &Self) -> bool {
+        (&self.release_name, &self.namespace) == (&other.release_name, &other.namespace)
+    }
+}
+
 /// A workload on one Target.
 #[derive(Clone, Debug)]
 pub struct Side {
@@ -67,7 +74,7 @@ impl Side {
 
     /// Returns the variant that the values from its Target pick.
     pub(crate) fn variant<'a>(&self, charts: &'a Charts) -> Option<&'a str> {
-        charts.get(&self.setup.chart)?.as_ref().ok()?.variant(&self.own_values()["variant"])
+        charts.get(&self.setup.chart)?.as_ref().ok()?.variant(|| self.own_values()["variant"].clone())
     }
 }
 

@@ -3,8 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::gains::Gains;
 use crate::summary::Part;
-use crate::{Address, Charts, Job, Resident, sample};
+use crate::{Address, Charts, Job, Resident, Setup, sample};
 
 /// One workload beside the jobs of a part that has new objects, with one setup and one variant.
 pub(crate) struct Neighbour<'a> {
@@ -28,13 +29,25 @@ pub(crate) fn addresses<'a>(parts: &[Part<'a>]) -> BTreeSet<&'a Address> {
     parts.iter().flat_map(beside).map(|(_, resident)| &resident.side.setup.chart).collect()
 }
 
-/// Returns the neighbours of all `parts`, each on at most `count` Targets.
-pub(crate) fn of<'a>(parts: &[Part<'a>], charts: &Charts, count: usize) -> Vec<Neighbour<'a>> {
-    let mut neighbours = Vec::new();
+/// Returns the neighbours of all `parts`, each on at most `count` Targets. It leaves out those whose charts show that the `gains`
+/// do not concern them.
+pub(crate) fn of<'a>(
+    parts: &[Part<'a>],
+    gains: &Gains<'_>,
+    charts: &Charts,
+    count: usize,
+) -> Vec<Neighbour<'a>> {
+    let (mut neighbours, mut concerned) = (Vec::new(), BTreeMap::new());
+    let mut is_concerned = |setup: &Arc<Setup>| {
+        *concerned.entry(Arc::as_ptr(setup)).or_insert_with(|| {
+            let listed = charts.get(&setup.chart).and_then(|it| it.as_ref().ok()?.listed.as_ref());
+            listed.is_none_or(|objects| gains.concern(setup, objects))
+        })
+    };
     for (position, part) in parts.iter().enumerate() {
         // For each of its own values, the first Target that has them.
         let mut kinds: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
-        for (job, resident) in beside(part) {
+        for (job, resident) in beside(part).filter(|(_, it)| is_concerned(&it.side.setup)) {
             let side = &resident.side;
             let kind = (&resident.release, resident.stay, Arc::as_ptr(&side.setup), side.variant(charts));
             kinds.entry(kind).or_default().entry(side.own.as_deref()).or_insert((job, resident));

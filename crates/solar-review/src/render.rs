@@ -1,12 +1,13 @@
-//! Renders one workload twice, to learn its objects, their faults, and which of their fields are random.
+//! Renders one workload, to learn its objects, their faults, and which of their fields are random.
 
 use std::time::Duration;
 
 use solar_api::CrdPolicy;
 
 use crate::faults::{self, Apis, Fault};
+use crate::gains::Gains;
 use crate::helm::{Helm, Installation, SKIP_SCHEMA};
-use crate::objects::{self, Objects};
+use crate::objects::{self, Key, Objects};
 use crate::private::Private;
 use crate::program::{Failure, parse};
 use crate::{Chart, Side, patches, secrets};
@@ -29,11 +30,14 @@ pub(crate) struct Rendering {
 }
 
 /// Returns the objects of `side`, whose chart is `chart`. `kinds` are the APIs that the cluster has beyond the usual ones.
+///
+/// For a neighbour of these `gains`, it returns no objects if one call of Helm shows that none of them matters.
 pub(crate) async fn objects(
     helm: &Helm<'_>,
     kinds: &[String],
     chart: &Chart,
     (side, Occasion { is_upgrade, is_next_revision }): (&Side, Occasion),
+    gains: Option<&Gains<'_>>,
 ) -> Result<Rendering, Failure> {
     let (setup, settings) = (&side.setup, &side.setup.settings);
     let installation = Installation {
@@ -56,11 +60,21 @@ pub(crate) async fn objects(
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
 
     let first = prepared.template(&flags).await?;
+    let templated = parse(&first).map(objects::flatten);
+    if let (Some(gains), Ok(objects)) = (gains.filter(|_| !chart.may_have_crds), &templated)
+        && !gains.concern(setup, &objects.iter().map(Key::of).collect::<Vec<_>>())
+    {
+        return Ok(Rendering { objects: Objects::new(), faults: Vec::new() });
+    }
     if chart.reads_clock {
         // Times have whole seconds, so they only differ after one.
         tokio::time::sleep(Duration::from_secs(1)).await;
     }
-    let second = prepared.template(&[&flags[..], &["--include-crds"]].concat()).await?;
+    let second = if chart.listed.is_some() {
+        first.clone()
+    } else {
+        prepared.template(&[&flags[..], &["--include-crds"]].concat()).await?
+    };
 
     let mut on_cluster = None;
     if let Some(package) = &chart.with_digest {
@@ -70,7 +84,7 @@ pub(crate) async fn objects(
     let (on_cluster, mut faults) = faults::read_as_flux(on_cluster.as_ref().unwrap_or(&first));
 
     // Helm prints the files of the folder `crds` first.
-    let mut templated = objects::flatten(parse(&first)?);
+    let mut templated = templated?;
     let mut checked =
         if on_cluster == first { templated.clone() } else { objects::flatten(parse(&on_cluster)?) };
     let mut definitions = if first == second { templated.clone() } else { objects::flatten(parse(&second)?) };

@@ -11,6 +11,7 @@ use tokio::sync::Semaphore;
 
 use crate::claims::Claims;
 use crate::faults::{self, Circumstances};
+use crate::gains::Gains;
 use crate::helm::Helm;
 use crate::objects::{Key, Objects, Role, random_paths};
 use crate::program::Failure;
@@ -147,6 +148,8 @@ struct Reviewer<'a> {
     done: Cell<usize>,
     all: usize,
     claims: RefCell<Rendered>,
+    /// The new objects, if it only renders their neighbours.
+    gains: Option<&'a Gains<'a>>,
 }
 
 impl Reviewer<'_> {
@@ -180,8 +183,14 @@ impl Reviewer<'_> {
             Err(gap) => return Ok(Err(gap)),
         };
         Ok(
-            match render::objects(&self.options.helm, self.options.api_versions, chart, (side, occasion))
-                .await
+            match render::objects(
+                &self.options.helm,
+                self.options.api_versions,
+                chart,
+                (side, occasion),
+                self.gains,
+            )
+            .await
             {
                 Ok(objects) => Ok(objects),
                 Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
@@ -296,7 +305,7 @@ pub async fn review(
     let width = std::thread::available_parallelism().map_or(2, |cores| (cores.get() + 1).min(16));
     let all = workloads.iter().map(|it| inputs(it, &charts).len()).sum();
     let (slots, done, claims) = (Semaphore::new(width), Cell::new(0), RefCell::default());
-    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims };
+    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims, gains: None };
     let mut parts =
         stream::iter(&workloads).map(|it| reviewer.workload(it)).buffered(width).try_concat().await?;
 
@@ -304,11 +313,13 @@ pub async fn review(
     let mut lacking = neighbours::addresses(&parts);
     lacking.retain(|it| !charts.contains_key(it));
     charts.extend(fetch(lacking).await);
-    let neighbours = neighbours::of(&parts, &charts, options.sample);
+    let gains = Gains::of(&parts);
+    let neighbours = neighbours::of(&parts, &gains, &charts, options.sample);
     let sides = neighbours.iter().flat_map(|it| &it.sample).map(|(_, resident)| &resident.side);
     let mut unknown: BTreeMap<_, _> = sides.map(|it| (shared::content(it), it)).collect();
     unknown.retain(|content, _| !claims.borrow().contains_key(content));
-    let reviewer = Reviewer { charts: &charts, options, slots, done, all: all + unknown.len(), claims };
+    let all = all + unknown.len();
+    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims, gains: Some(&gains) };
     future::try_join_all(
         unknown.values().map(async |side| reviewer.render(side, Occasion::default()).await.map(drop)),
     )

@@ -70,10 +70,8 @@ impl<'a> Pair<'a> {
         Some(Self { job, own: &job.new.as_ref()?.setup, other })
     }
 
-    /// Helm knows an owner by these two names.
     fn is_one_owner(&self) -> bool {
-        let other = &self.other.side.setup;
-        (&self.own.release_name, &self.own.namespace) == (&other.release_name, &other.namespace)
+        self.own.is_one_owner_with(&self.other.side.setup)
     }
 
     fn key(&self) -> (String, String) {

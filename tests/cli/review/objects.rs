@@ -60,11 +60,49 @@ fn helm_is_called_for_groups_and_only_for_releases_that_change() {
     };
     run().is(1, &["on 203 Targets: 1 changed", "rendered for 2 of these Targets"]);
     let calls = std::fs::read_to_string(log).unwrap();
-    assert!(calls.lines().count() == 8 && !calls.contains("other"), "{calls}");
+    assert!(calls.lines().count() == 4 && !calls.contains("other"), "{calls}");
 
     // If the rendered Targets differ from each other, nothing is assumed about the others.
     repository.replace("app/map.yaml", "${SITE}", "at ${SITE}");
     run().is(1, &["on 201 Targets: NOT RENDERED", "raise --sample"]);
+}
+
+#[test]
+fn a_new_object_only_has_the_neighbours_rendered_that_may_have_it() {
+    let Some(repository) = fleet() else { return };
+    let folder = |name: &str| json!({ "chart": { "url": format!("file://../{name}") } });
+    let placed = |name: &str, place: &str| config_map(&format!("{name}\n  namespace: {place}"), "text: a");
+    for it in ["web", "apart", "variable"] {
+        repository.write(&format!("{it}/map.yaml"), config_map(it, "text: a"));
+        name(&repository, it, folder(it));
+    }
+    repository.write("variable/more.yaml", placed("first", "${PLACE}"));
+    let mut spec = folder("variable");
+    spec["values"] = json!({ "variables": { "PLACE": "web" } });
+    name(&repository, "variable", spec);
+    chart(&repository, &placed("second", "{{ .Values.place }}"));
+    name(&repository, "chart-near", json!({ "uniqueName": "chart-near", "values": { "place": "web" } }));
+    name(&repository, "chart-far", json!({ "uniqueName": "chart-far", "values": { "place": "far" } }));
+    repository.commit("Begin");
+
+    let (log, helm) = (repository.outside.path().join("calls"), test_bed::tool("helm").unwrap());
+    let script = format!("echo \"$*\" >>{}\nexec {} \"$@\"", log.display(), helm.display());
+    let path = with_script(&repository, "helm", &script);
+    // A chart that has the same name in another namespace is rendered in full.
+    for (object, code, far, said) in [
+        ("new", 1, 1, "1 created"),
+        ("first", 2, 1, "Release fleet/variable also has ConfigMap first"),
+        ("second", 2, 2, "Release fleet/chart-near also has ConfigMap second"),
+    ] {
+        repository.write("web/new.yaml", config_map(object, "text: a"));
+        repository.write("../calls", "");
+        let mut command = plan_command(&repository, "--from-git HEAD -R -f fleet --render");
+        Ran::of(command.env("PATH", &path)).is(code, &[said]);
+        let calls = std::fs::read_to_string(&log).unwrap();
+        let count = |name: &str| calls.matches(&format!("template --namespace={name} ")).count();
+        let counts = ["web", "apart", "variable", "chart-far", "chart-near"].map(count);
+        assert_eq!(counts, [2, 0, 1, far, 2], "{object}");
+    }
 }
 
 #[test]
