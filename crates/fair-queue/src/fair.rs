@@ -15,6 +15,8 @@ pub struct FairQueue<G, V> {
     len: usize,
     /// The number of slots in use, including those of all groups.
     held: usize,
+    /// How often each of these slots counts against the share of this group.
+    weight: usize,
     /// The group that had the last turn.
     last: Option<G>,
 }
@@ -32,7 +34,7 @@ pub struct Entry<G, V> {
 
 impl<G, V> Default for FairQueue<G, V> {
     fn default() -> Self {
-        Self { entries: BTreeMap::new(), groups: BTreeMap::new(), len: 0, held: 0, last: None }
+        Self { entries: BTreeMap::new(), groups: BTreeMap::new(), len: 0, held: 0, weight: 1, last: None }
     }
 }
 
@@ -90,7 +92,7 @@ impl<G: Ord + Clone, V> FairQueue<G, V> {
     pub fn try_take(&mut self, flow: &[G], slots: usize) -> bool {
         let groups = flow.iter().scan(&*self, |group, name| {
             *group = group.groups.get(name)?;
-            Some(group.held)
+            Some(group.load())
         });
         let may_take = slots > self.held + groups.sum::<usize>() && self.len_of(flow) == 0;
         if may_take {
@@ -107,6 +109,19 @@ impl<G: Ord + Clone, V> FairQueue<G, V> {
         }
     }
 
+    /// Lets each slot of `flow` count `weight` times against its own share, until it neither holds nor awaits one. Other
+    /// flows do not get less for it.
+    pub fn weigh(&mut self, flow: &[G], weight: usize) {
+        match flow.split_first() {
+            None => self.weight = weight.max(1),
+            Some((name, rest)) => drop(self.in_group(name, |group| group.weigh(rest, weight))),
+        }
+    }
+
+    fn load(&self) -> usize {
+        self.held.saturating_mul(self.weight)
+    }
+
     fn hold(&mut self, flow: &[G]) {
         self.held += 1;
         if let Some((name, rest)) = flow.split_first() {
@@ -118,13 +133,13 @@ impl<G: Ord + Clone, V> FairQueue<G, V> {
     ///
     /// Groups that are skipped hold a slot, so there are never more of them than slots.
     fn has_next(&self, free: usize) -> bool {
-        let free = free.saturating_sub(self.held);
+        let free = free.saturating_sub(self.load());
         let has_entry = || !self.entries.is_empty() || self.groups.values().any(|group| group.has_next(free));
         free > 0 && self.len > 0 && has_entry()
     }
 
     fn next(&mut self, free: usize, takes: usize) -> Option<Entry<G, V>> {
-        let free = free.checked_sub(self.held).filter(|free| *free > 0 && self.len > 0)?;
+        let free = free.checked_sub(self.load()).filter(|free| *free > 0 && self.len > 0)?;
         let entry = if let Some((number, value)) = self.entries.pop_first() {
             Entry { flow: Vec::new(), number, value }
         } else {
@@ -199,6 +214,17 @@ mod tests {
         let taken = |queue: &mut FairQueue<_, _>, flow| (0..9).filter(|_| queue.try_take(flow, 12)).count();
         assert_eq!(taken(&mut queue, &["a", "y"]), 2);
         assert_eq!(taken(&mut queue, &["b", "x"]), 2);
+    }
+
+    #[test]
+    fn a_heavy_flow_gets_fewer_slots_and_leaves_more_to_others() {
+        for (weight, expected) in [(0, [9, 3]), (1, [9, 3]), (4, [5, 5]), (7, [3, 7]), (1_000, [1, 8])] {
+            let mut queue = filled(&["a/x"]);
+            queue.weigh(&["a", "x"], weight);
+            let heavy = std::iter::from_fn(|| queue.take_next(25)).count();
+            let other = (0..25).filter(|_| queue.try_take(&["a", "y"], 25)).count();
+            assert_eq!([heavy, other], expected, "weight {weight}");
+        }
     }
 
     #[test]

@@ -18,13 +18,14 @@ use crate::gauge::StateGauge;
 use crate::history::{PastReconcile, SUCCESS};
 use crate::inbox::{Received, ReconcileReason, Snapshot};
 use crate::limiter::{Cause, Flow, Granted, Held, Permit, Position, Progress, Waiter};
+use crate::place::{Lull, PLACE_KEPT, Place};
 use crate::reconciler::{Action, BackgroundTask, CellOf, Context, KeyOf, Reconciler, Restore};
 use crate::retry::{Failure, Retry, backoff};
 use crate::spawner::{Begun, Died, TaskHandle};
 use crate::status_edits::{EditPace, ShownStatus};
 use crate::supervision::guard;
 use crate::timers::FARTHEST;
-use crate::writes::counted;
+use crate::writes::Writes;
 
 /// First delay after a failed reconcile.
 const RETRY_BASE: Duration = Duration::from_millis(200);
@@ -38,8 +39,9 @@ const SOON_RETRIES: u32 = 5;
 const DIED: &str = "died";
 /// Delay after an aborted reconcile, until it has dropped everything that it holds.
 const STILL_RUNNING: Duration = Duration::from_millis(10);
-/// How long an actor keeps its place after the start or the end of a reconcile.
-const PLACE_KEPT: Duration = Duration::from_secs(1);
+
+/// The longest that an actor collects changes because it awaits results. After that, it would lose its place.
+const LONGEST_AWAITING: Duration = Duration::from_millis(800);
 
 /// While more actors than this wait or reconcile, an actor whose first reconcile needs no I/O is passivated at once.
 /// Otherwise all objects would have a running actor for some seconds after the start of a program.
@@ -70,10 +72,11 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
         }
     }
 
-    fn wake(&self, reason: ReconcileReason, cause: Cause) {
+    fn wake(&self, reason: ReconcileReason, cause: Cause, others: usize) {
         {
             let mut inbox = self.cell.inbox();
             inbox.add_reason(reason, cause);
+            inbox.others = others;
             reason.continue_trace(&mut inbox.trace_parent, R::App::trace_parent);
         }
         self.notify();
@@ -89,7 +92,7 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
         };
         let (topic, is_urgent) = (R::topic(&message), R::is_urgent(&message));
         self.cell.inbox().push(Received { from, at: Instant::now(), message }, topic, is_urgent);
-        self.wake(ReconcileReason::Message, None);
+        self.wake(ReconcileReason::Message, None, 0);
         true
     }
 
@@ -150,6 +153,7 @@ fn start<R: Reconciler>(
         has_reconciled: false,
         position: None,
         place: None,
+        writes: Writes::default(),
         company: Company::Alone,
         exclusive: Arc::default(),
         is_task_running: false,
@@ -157,6 +161,7 @@ fn start<R: Reconciler>(
         rng,
         next_timer: None,
         collects_until: now,
+        awaits_until: now,
         stays_until: now + actors.passivate_after(),
         edits: EditPace::default(),
         gauge: StateGauge::new(R::App::METRICS.actors, R::KIND, "idle"),
@@ -189,8 +194,8 @@ enum Company {
     Crowd,
 }
 
-/// The result of a reconcile with the number of its writes, or its panic.
-type Ended<R> = Result<((Context<R>, Result<Action, <R as Reconciler>::Error>), u16), Died>;
+/// The result of a reconcile, or its panic.
+type Ended<R> = Result<(Context<R>, Result<Action, <R as Reconciler>::Error>), Died>;
 
 /// The start of a reconcile.
 #[derive(Clone, Copy, Debug)]
@@ -212,8 +217,8 @@ struct ObjectActor<R: Reconciler> {
     has_reconciled: bool,
     /// Its position while it waits for a place.
     position: Option<Position>,
-    /// The place for its work, and when the actor loses it if nothing happens.
-    place: Option<(Held, Instant)>,
+    place: Option<Place>,
+    writes: Writes,
     company: Company,
     /// Locked by a reconcile until it has ended, or was aborted and dropped.
     exclusive: Arc<tokio::sync::Mutex<()>>,
@@ -225,6 +230,8 @@ struct ObjectActor<R: Reconciler> {
     next_timer: Option<Instant>,
     /// Changes are collected until this time.
     collects_until: Instant,
+    /// Or until this time, while the actor awaits results.
+    awaits_until: Instant,
     /// The actor is not passivated before this time.
     stays_until: Instant,
     edits: EditPace,
@@ -344,7 +351,8 @@ impl<R: Reconciler> ObjectActor<R> {
 
     fn reconcile_if_needed(&mut self, ctx: &mut ActorContext) {
         if let Some(position) = self.position.take() {
-            self.position = self.actors.limiter().transfer(position, &self.flow());
+            let others = self.cell.inbox().others;
+            self.position = self.actors.limiter().transfer(position, &self.flow(), others);
             self.actors.limiter().hand_out();
         }
         if self.phase != Phase::Idle {
@@ -372,7 +380,9 @@ impl<R: Reconciler> ObjectActor<R> {
 
     /// Returns whether the next reconcile should wait for more changes. A timer then starts it.
     fn is_collecting(&mut self) -> bool {
-        let (now, until) = (Instant::now(), self.collects_until);
+        let now = Instant::now();
+        let awaits = now < self.awaits_until && R::awaits_results(&self.app, &self.key, &self.cell.memory());
+        let until = if awaits { self.awaits_until } else { self.collects_until };
         if until <= now {
             return false;
         }
@@ -419,7 +429,7 @@ impl<R: Reconciler> ObjectActor<R> {
             }
             let is_crowded = self.actors.limiter().is_crowded(&place.flow);
             self.company = if is_crowded { Company::Crowd } else { Company::Alone };
-            self.place = Some((place, Instant::now()));
+            self.place = Some(Place { held: place, until: Instant::now(), writes: 0 });
         }
         let bookkeeping = self.actors.bookkeeping().standing(&self.key);
         if bookkeeping == Standing::HasTurn {
@@ -454,7 +464,7 @@ impl<R: Reconciler> ObjectActor<R> {
         };
         let start = Start { reason, at: Instant::now(), bookkeeping };
         let span = R::App::span(&self.key, reason, trace_parent.as_deref());
-        let task = counted(async move {
+        let task = self.writes.of(async move {
             let _exclusive = exclusive;
             let result = R::reconcile(&mut context).await;
             if let Err(error) = &result {
@@ -490,35 +500,30 @@ impl<R: Reconciler> ObjectActor<R> {
         metrics::histogram!(R::App::METRICS.reconcile_seconds, "kind" => R::KIND).record(took.as_secs_f64());
         let (result, writes) = match &ended {
             Err(_) => (DIED, 0),
-            Ok(((_, result), writes)) => (result.as_ref().map_or_else(Failure::label, |_| SUCCESS), *writes),
+            Ok((_, result)) => {
+                (result.as_ref().map_or_else(Failure::label, |_| SUCCESS), self.writes.count())
+            }
         };
         self.actors.record(
             &self.key,
             PastReconcile { reason: start.reason, started: start.at, took, result, writes },
         );
-        let is_unfinished = matches!(&ended, Ok(((_, Ok(action)), _)) if action.is_unfinished);
-        match &mut self.place {
-            Some((place, _)) if result != SUCCESS => place.progress = Progress::Failed,
-            Some((place, _)) if is_unfinished => {
-                if matches!(place.progress, Progress::Begun) && self.company == Company::Alone {
-                    self.actors.limiter().give_way();
-                }
-                place.progress = Progress::Continued;
-            }
-            _ => {}
-        }
-        let action = ended.as_ref().ok().and_then(|((_, result), _)| result.as_ref().ok());
+        let action = ended.as_ref().ok().and_then(|(_, result)| result.as_ref().ok());
+        let is_unfinished = action.is_some_and(|action| action.is_unfinished);
+        self.note_progress(action);
         self.note_bookkeeping(start.bookkeeping, action);
         self.phase = Phase::Idle;
         let now = Instant::now();
         self.stays_until = now + self.actors.passivate_after();
-        self.collects_until = now + R::debounce(&self.app, &self.key);
+        let debounce = R::debounce(&self.app, &self.key);
+        self.collects_until = now + debounce;
+        self.awaits_until = now + debounce.saturating_mul(4).min(LONGEST_AWAITING).max(debounce);
         match ended {
             Err(died) => {
                 let is_bug = matches!(died, Died::Panicked(_));
                 self.failed(DIED, &format!("the reconcile {died}"), is_bug, Retry::backoff(RETRY_LONGEST));
             }
-            Ok(((context, result), _)) => {
+            Ok((context, result)) => {
                 let task = context.background.into_inner().unwrap_or_else(PoisonError::into_inner);
                 if let Some(task) = task {
                     self.run_in_background(ctx, task);
@@ -536,6 +541,22 @@ impl<R: Reconciler> ObjectActor<R> {
         self.renew_place();
         // Lets the next actor start.
         drop(slot);
+    }
+
+    /// Records in the actor's place how its work has advanced. A failed reconcile has no `action`.
+    fn note_progress(&mut self, action: Option<&Action>) {
+        let Some(Place { held, .. }) = &mut self.place else { return };
+        match action {
+            None => held.progress = Progress::Failed,
+            Some(action) if action.is_unfinished => {
+                if matches!(held.progress, Progress::Begun) && self.company == Company::Alone {
+                    self.actors.limiter().give_way();
+                }
+                held.progress = Progress::Continued;
+                held.weigh(action.weight);
+            }
+            Some(_) => {}
+        }
     }
 
     /// Updates the actor's position in the queue for bookkeeping. A failed reconcile has no `action`, and is repeated.
@@ -624,23 +645,29 @@ impl<R: Reconciler> ObjectActor<R> {
 
     /// Keeps the place for another second.
     fn renew_place(&mut self) {
-        if let Some((_, until)) = &mut self.place {
-            *until = Instant::now() + PLACE_KEPT.min(self.actors.passivate_after());
-            self.actors.check_idle_at(&self.key, *until);
+        if let Some(place) = &mut self.place {
+            place.until = Instant::now() + PLACE_KEPT.min(self.actors.passivate_after());
+            place.writes = self.writes.count();
+            self.actors.check_idle_at(&self.key, place.until);
         }
     }
 
-    /// Gives up the place if the work has not continued in time, because a write or a host is slow. An actor that waits
-    /// for a slot keeps it: more work would only make the queue longer.
+    /// Gives up the place if the work has not continued in time, because a write or a host is slow.
     fn leave_place_if_stuck(&mut self) {
-        match self.place {
+        let Some(place) = &self.place else { return };
+        if Instant::now() < place.until {
             // The check that is due may have replaced the one for the place.
-            Some((_, until)) if Instant::now() < until => self.actors.check_idle_at(&self.key, until),
-            Some(_) if self.phase != Phase::Queued => {
-                self.place = None;
-                self.actors.check_idle_at(&self.key, self.stays_until);
-            }
-            _ => {}
+            return self.actors.check_idle_at(&self.key, place.until);
+        }
+        let lull = Lull {
+            writes: self.writes.count().saturating_sub(place.writes),
+            has_backlog: self.phase == Phase::Queued || self.actors.limiter().has_backlog(&place.held.flow),
+        };
+        if lull.is_stuck() {
+            self.place = None;
+            self.actors.check_idle_at(&self.key, self.stays_until);
+        } else {
+            self.renew_place();
         }
     }
 

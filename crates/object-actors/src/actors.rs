@@ -124,8 +124,8 @@ pub enum Undelivered {
 pub(crate) trait Address<K>: Send + Sync {
     /// Makes the actor read its inbox.
     fn notify(&self);
-    /// Gives the actor a reason to reconcile.
-    fn wake(&self, reason: ReconcileReason, cause: Cause);
+    /// Gives the actor a reason to reconcile, together with so many `others`.
+    fn wake(&self, reason: ReconcileReason, cause: Cause, others: usize);
     /// Returns the cause of the last work that a change has begun.
     fn last_change(&self) -> Cause;
     /// Takes the message out of `message`, an `Option` of the actor's message type. Returns whether it is of that type.
@@ -301,16 +301,35 @@ impl<A: Application> Actors<A> {
     /// Like [`Self::wake`], with the cause of the work. Causes take turns, so a change for one actor does not wait for
     /// another change that concerns thousands. `None` stands for a step of work that has begun already.
     pub fn wake_for(&self, key: &A::Key, reason: ReconcileReason, cause: Option<Arc<str>>) {
+        self.wake_among(key, reason, cause, 0);
+    }
+
+    /// Like [`Self::wake_for`], for all actors that one change affects. An actor that already waits for another change keeps
+    /// its position, unless this one is much smaller.
+    pub fn wake_all<'k>(
+        &self,
+        keys: impl Iterator<Item = (&'k A::Key, ReconcileReason)> + Clone,
+        cause: Option<&Arc<str>>,
+    ) {
+        let mut counts = BTreeMap::<_, usize>::new();
+        keys.clone().for_each(|(key, _)| *counts.entry(A::kind(key)).or_default() += 1);
+        for (key, reason) in keys {
+            let others = counts.get(A::kind(key)).map_or(0, |count| count - 1);
+            self.wake_among(key, reason, cause.cloned(), others);
+        }
+    }
+
+    fn wake_among(&self, key: &A::Key, reason: ReconcileReason, cause: Cause, others: usize) {
         Self::count_wake(key, reason);
         // No actor depends on changes of kinds that do not run here.
         let Some(mut place) = self.place(key) else { return };
         match &mut *place {
-            Place::Running(actor) => return actor.wake(reason, cause),
+            Place::Running(actor) => return actor.wake(reason, cause, others),
             Place::Queued(queued) => {
                 let Queued { trace_parent, position, .. } = &mut queued.0;
                 reason.continue_trace(trace_parent, A::trace_parent);
-                *position =
-                    position.take().and_then(|at| self.0.limiter.transfer(at, &Self::flow(key, cause)));
+                let flow = Self::flow(key, cause);
+                *position = position.take().and_then(|at| self.0.limiter.transfer(at, &flow, others));
             }
             Place::Passivated(remains) => {
                 *place = Place::Queued(Box::new((self.queue(key, reason, cause), remains.take())));

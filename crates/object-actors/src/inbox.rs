@@ -71,6 +71,8 @@ pub(crate) struct Inbox<K, M> {
     pub reason: Option<ReconcileReason>,
     /// The cause of the work that the next reconcile begins.
     pub cause: Cause,
+    /// How many other actors of this kind the last reason has woken.
+    pub others: usize,
     /// The cause of the last work that a change has begun.
     pub last_change: Cause,
     /// The span whose trace the reconciles continue: that of the last change, or else of a message. Kept for retries, timers
@@ -93,6 +95,7 @@ impl<K, M> Default for Inbox<K, M> {
             is_notified: false,
             reason: None,
             cause: None,
+            others: 0,
             last_change: None,
             trace_parent: None,
             messages: BTreeMap::new(),

@@ -8,6 +8,7 @@ mod gauge;
 mod history;
 mod inbox;
 mod limiter;
+mod place;
 mod reconciler;
 mod retry;
 mod spawner;

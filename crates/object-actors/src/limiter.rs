@@ -2,7 +2,8 @@
 //!
 //! Every reconcile needs a slot. A reconcile that begins work, after a change or a timer, first needs a place, and the
 //! actor may keep that while the work is unfinished. There are half as many places as slots, and up to three times that
-//! number while work is finished quickly. A [`FairQueue`] divides each of them among the flows.
+//! number while work is finished quickly. Heavy work counts several times against the share of its flow. A [`FairQueue`] divides each of
+//! them among the flows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,7 +15,8 @@ use tokio::time::Instant;
 
 use crate::bookkeeping::Load;
 
-/// Work that is finished within this time has waited for the network rather than for a busy server.
+/// Work that is finished within this time has waited for the network rather than for a busy server. Heavy work may take
+/// half as long again for each further unit of its weight.
 const QUICK: Duration = Duration::from_millis(500);
 
 /// How long the actors that wait for places hold back for a small change, which then finds the servers less busy.
@@ -32,13 +34,14 @@ pub(crate) enum Progress {
     Failed,
 }
 
-/// Returns the number of places beyond the `usual` ones, after work has held a place for `time`.
+/// Returns the number of places beyond the `usual` ones, after work of this `weight` has held a place for `time`.
 ///
 /// They are lost faster than they are gained, because the work that has begun meanwhile slows down every other change.
-fn extra_places(extra: usize, usual: usize, progress: Progress, time: Duration) -> usize {
+fn extra_places(extra: usize, usual: usize, progress: Progress, weight: u16, time: Duration) -> usize {
+    let is_quick = time <= QUICK * (u32::from(weight) + 1) / 2;
     match progress {
-        Progress::Begun if time <= QUICK => extra,
-        Progress::Continued if time <= QUICK => (extra + 1).min(usual.saturating_mul(2)),
+        Progress::Begun if is_quick => extra,
+        Progress::Continued if is_quick => (extra + 1).min(usual.saturating_mul(2)),
         _ => extra.saturating_sub(3),
     }
 }
@@ -211,14 +214,16 @@ impl Limiter {
         state.push(flow, actor)
     }
 
-    /// Moves an actor that waits for a place to `flow`, if it would be next much sooner there. Returns its position. Call
-    /// [`Self::hand_out`] afterwards.
-    pub fn transfer(&self, position: Position, flow: &Flow) -> Option<Position> {
+    /// Moves an actor that waits for a place to `flow`, if it would be next much sooner there. The cause of `flow` wakes so
+    /// many `others` of its kind. Returns its position. Call [`Self::hand_out`] afterwards.
+    pub fn transfer(&self, position: Position, flow: &Flow, others: usize) -> Option<Position> {
         let old = Flow { cause: Some(position.cause.clone()), ..flow.clone() };
         let mut state = self.lock();
         let queue = state.queue(&old);
         // If any shorter queue were enough, two causes could move an actor back and forth forever.
-        if flow.cause.is_some() && 2 * queue.len_of(&flow.groups()) >= queue.len_of(&old.groups()) {
+        // Without the `others`, each further large change would split the queue, and a small one would wait for all parts.
+        let ahead = queue.len_of(&flow.groups()).max(others);
+        if flow.cause.is_some() && ahead.saturating_mul(2) >= queue.len_of(&old.groups()) {
             return Some(position);
         }
         let actor = queue.remove(&old.groups(), position.number)?;
@@ -299,6 +304,11 @@ impl Limiter {
         self.lock().places.len_of(&flow.groups()) > 0
     }
 
+    /// Returns whether actors in the namespace of `flow` are waiting for slots.
+    pub fn has_backlog(&self, flow: &Flow) -> bool {
+        self.lock().slots.len_of(&flow.groups()[..1]) > 0
+    }
+
     /// Lets fewer of the waiting actors begin for a moment, because the work of a small change is under way.
     pub fn give_way(&self) {
         let mut state = self.lock();
@@ -333,8 +343,8 @@ impl Limiter {
     /// Creates the permit for a slot that `flow` has taken, and for its place.
     fn permit(self: &Arc<Self>, flow: Flow) -> Permit {
         let since = Instant::now();
-        let held =
-            |queue, flow| Held { flow, queue, since, progress: Progress::Begun, limiter: Some(self.clone()) };
+        let (progress, limiter) = (Progress::Begun, Some(self));
+        let held = |queue, flow| Held { flow, queue, since, progress, weight: 1, limiter: limiter.cloned() };
         let place = flow.cause.is_some().then(|| held(Queue::Places, flow.clone()));
         Permit { slot: held(Queue::Slots, flow), place }
     }
@@ -362,6 +372,8 @@ pub(crate) struct Held {
     pub flow: Flow,
     /// Only matters for a place.
     pub progress: Progress,
+    /// The highest weight that the work with a place has had.
+    weight: u16,
     since: Instant,
     queue: Queue,
     /// `None` once it is released.
@@ -369,6 +381,14 @@ pub(crate) struct Held {
 }
 
 impl Held {
+    /// Notes the `weight` of the work with this place. The next work of its flow is expected to be as heavy.
+    pub fn weigh(&mut self, weight: u16) {
+        self.weight = self.weight.max(weight);
+        if let Some(limiter) = &self.limiter {
+            limiter.lock().places.weigh(&self.flow.groups(), self.weight.into());
+        }
+    }
+
     /// Releases it without starting the next actor. Returns the limiter the first time.
     fn release(&mut self) -> Option<Arc<Limiter>> {
         let limiter = self.limiter.take()?;
@@ -380,7 +400,7 @@ impl Held {
                 // The servers may be busy by the time of the next change.
                 let is_idle = state.places.held() == 0 && state.places.is_empty();
                 let (usual, time) = (limiter.usual_places(), self.since.elapsed());
-                let extra = extra_places(state.extra_places, usual, self.progress, time);
+                let extra = extra_places(state.extra_places, usual, self.progress, self.weight, time);
                 state.extra_places = if is_idle { 0 } else { extra };
             }
         }
@@ -404,17 +424,20 @@ mod tests {
     #[test]
     fn quick_work_gains_a_place_and_slow_or_failed_work_loses_three() {
         use Progress::{Begun, Continued, Failed};
-        for (extra, progress, milliseconds, expected) in [
-            (0, Continued, 500, 1),
-            (50, Continued, 10, 50),
-            (50, Continued, 501, 47),
-            (2, Continued, 1_000, 0),
-            (10, Begun, 1, 10),
-            (10, Begun, 1_000, 7),
-            (10, Failed, 1, 7),
+        for (extra, progress, weight, milliseconds, expected) in [
+            (0, Continued, 1, 500, 1),
+            (50, Continued, 1, 10, 50),
+            (50, Continued, 1, 501, 47),
+            (2, Continued, 1, 1_000, 0),
+            (10, Continued, 7, 2_000, 11),
+            (10, Continued, 7, 2_001, 7),
+            (10, Begun, 1, 1, 10),
+            (10, Begun, 1, 1_000, 7),
+            (10, Failed, 1, 1, 7),
         ] {
             let time = Duration::from_millis(milliseconds);
-            assert_eq!(extra_places(extra, 25, progress, time), expected, "{extra} {progress:?} {time:?}");
+            let found = extra_places(extra, 25, progress, weight, time);
+            assert_eq!(found, expected, "{extra} {progress:?} {weight} {time:?}");
         }
     }
 }

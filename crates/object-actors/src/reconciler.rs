@@ -71,6 +71,13 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
         let _ = (app, key);
         Duration::ZERO
     }
+
+    /// Returns whether a reconcile would only find that the work of the last one is still under way. Then changes are collected
+    /// for up to four times the [`debounce`](Self::debounce). It is asked at each change, so it must be quick.
+    fn awaits_results(app: &Self::App, key: &KeyOf<Self>, memory: &Self::Memory) -> bool {
+        let _ = (app, key, memory);
+        false
+    }
 }
 
 /// What happens after a successful reconcile.
@@ -78,6 +85,7 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
 pub struct Action {
     pub(crate) requeue_after: Option<Duration>,
     pub(crate) is_unfinished: bool,
+    pub(crate) weight: u16,
     pub(crate) has_postponed: bool,
 }
 
@@ -93,10 +101,16 @@ impl Action {
     }
 
     /// Says whether the work continues soon, with an answer or a change. Then the actor keeps its place among the actors
-    /// that have begun work, until nothing has happened for a second. So a change for thousands of actors is finished for a
+    /// that have begun work, until it has been stuck for a second. So a change for thousands of actors is finished for a
     /// few at a time.
     pub fn unfinished(self, is_unfinished: bool) -> Self {
         Self { is_unfinished, ..self }
+    }
+
+    /// Says that the [unfinished](Self::unfinished) work costs as much as that of `weight` ordinary actors. Fewer actors
+    /// with the same cause then begin at a time, so that other work does not queue behind their steps.
+    pub fn weighing(self, weight: u16) -> Self {
+        Self { weight, ..self }
     }
 
     /// Says whether bookkeeping was left out for lack of [room](Context::has_room). Then a reconcile with room follows when no
@@ -109,7 +123,7 @@ impl Action {
 impl From<Option<Duration>> for Action {
     /// Returns [`Self::requeue`] if there is a delay, else [`Self::await_change`].
     fn from(requeue_after: Option<Duration>) -> Self {
-        Self { requeue_after, is_unfinished: false, has_postponed: false }
+        Self { requeue_after, is_unfinished: false, weight: 1, has_postponed: false }
     }
 }
 

@@ -124,3 +124,74 @@ fn a_reconcile_that_hangs_loses_its_place_but_not_its_slot() {
         assert_eq!((bank.take_log().len(), bank.actors.running()), (100, 9));
     });
 }
+
+#[test]
+fn a_long_reconcile_keeps_its_place_unless_its_writes_are_slow() {
+    for (does, expected) in [("writes-every-100", 9), ("writes-every-900", 109)] {
+        on_paused_time(move || async move {
+            let bank = Bank::open(Options::default());
+            change(&bank, "rollout", many("a", does).take(9).chain(many("a", "works")));
+            pass(seconds(5)).await;
+            assert_eq!(bank.take_log().len(), expected, "{does}");
+        });
+    }
+}
+
+#[test]
+fn work_keeps_its_place_while_steps_in_its_namespace_wait_for_slots() {
+    for (namespace, is_kept) in [("a", true), ("b", false)] {
+        on_paused_time(move || async move {
+            let bank = Bank::open(Options::default());
+            change(&bank, "rollout", many("a", "waits"));
+            for number in 0..100 {
+                bank.tell(&blue(format!("{namespace}/{number}")), Order::Take(seconds(2)));
+            }
+            pass(seconds(5)).await;
+            let begun = bank.take_log().iter().filter(|line| line.starts_with("Red")).count();
+            assert_eq!(begun == 9, is_kept, "{begun} beside steps in {namespace}");
+        });
+    }
+}
+
+#[test]
+fn heavy_work_is_begun_for_fewer_at_a_time() {
+    on_paused_time(|| async {
+        let bank = Bank::open(Options::default());
+        change(&bank, "rollout", many("a", "heavy-waits"));
+        assert_eq!(reconciles(&bank).await.len(), 9, "their weight is not known yet");
+        many("a", "heavy-waits").take(9).for_each(|key| bank.tell(&key, Order::Finish));
+        assert_eq!(reconciles(&bank).await.len() - 9, 4);
+    });
+}
+
+#[test]
+fn a_fix_does_not_wait_for_each_of_many_large_changes() {
+    on_paused_time(|| async {
+        let (bank, keys) = (Bank::open(Options::default()), Vec::from_iter(many("a", "hangs")));
+        for cause in (0..20).map(|number| format!("change {number}").into()) {
+            bank.actors.wake_all(keys.iter().map(|key| (key, ReconcileReason::Change)), Some(&cause));
+        }
+        assert_eq!(reconciles(&bank).await.len(), 9, "they are one rollout");
+        bank.actors
+            .wake_all(keys[98..].iter().map(|key| (key, ReconcileReason::Change)), Some(&"fix".into()));
+        assert_eq!(reconciles(&bank).await.len(), 2);
+    });
+}
+
+#[test]
+fn an_actor_that_awaits_results_collects_changes_for_longer() {
+    for (name, debounce, expected) in
+        [("a/works", 100, 100), ("a/expects", 100, 400), ("a/expects", 300, 800)]
+    {
+        on_paused_time(move || async move {
+            let bank = Bank::open(Options { debounce: millis(debounce), ..Options::default() });
+            change(&bank, "first", [red(name)]);
+            assert_eq!(reconciles(&bank).await.len(), 1);
+            change(&bank, "second", [red(name)]);
+            pass(millis(expected - 30)).await;
+            assert_eq!(reconciles(&bank).await.len(), 0, "{name}");
+            pass(millis(20)).await;
+            assert_eq!(reconciles(&bank).await.len(), 1, "{name}");
+        });
+    }
+}

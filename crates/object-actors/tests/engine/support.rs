@@ -200,7 +200,14 @@ impl<C: Colour> Reconciler for Account<C> {
         if ctx.key.1.ends_with("hangs") {
             pass(seconds(60)).await;
         }
-        let mut action = Action::await_change().unfinished(ctx.key.1.ends_with("waits"));
+        if let Some((_, pace)) = ctx.key.1.split_once("writes-every-") {
+            for _ in 0..100 {
+                object_actors::count_write();
+                pass(millis(pace.parse().unwrap())).await;
+            }
+        }
+        let weight = if ctx.key.1.contains("heavy") { 7 } else { 1 };
+        let mut action = Action::await_change().unfinished(ctx.key.1.ends_with("waits")).weighing(weight);
         while let Some(received) = ctx.next_message() {
             match received.message {
                 Order::Add(number) | Order::AddFirst(number) => {
@@ -238,6 +245,10 @@ impl<C: Colour> Reconciler for Account<C> {
 
     fn is_urgent(message: &Order) -> bool {
         matches!(message, Order::AddFirst(_))
+    }
+
+    fn awaits_results(_: &App, key: &Key, sum: &u64) -> bool {
+        key.1.ends_with("expects") && *sum == 0
     }
 
     fn debounce(app: &App, _: &Key) -> Duration {
