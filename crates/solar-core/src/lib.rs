@@ -24,7 +24,7 @@
 //! | `naming` | names, labels and hashes of objects and workloads | [`fit`], [`hash`], [`identity`], [`labels`], [`names`], [`object`], [`selector`] |
 //! | `relations` | what objects may do to each other: references, protection, rivalry and shares of a fleet | [`grant`], [`protection`], [`resolver`], [`share`] |
 //! | `reporting` | conditions, events and foreign text | [`binding`], [`condition`], [`escape`], [`event`], [`quota`], [`summary`] |
-//! | `store` | the cache of watched objects, and the actors that a change of it wakes | [`actor`], [`cache`], [`footprint`], [`interner`], [`journal`], [`packed`], [`pending`], [`table`], [`triggers`], [`unreadable`] |
+//! | `store` | the cache of watched objects, and the actors that a change of it wakes | [`actor`], [`cache`], [`footprint`], [`interner`], [`journal`], [`memo`], [`packed`], [`pending`], [`table`], [`triggers`], [`unreadable`] |
 //! | `time` | time, retries, periodic checks and leader election | [`backoff`], [`duration`], [`interruption`], [`lease`], [`moment`], [`retry`], [`schedule`] |
 
 mod access;
@@ -59,7 +59,9 @@ pub use charts::{content, coordinates, layout, oci_name, payload, settings, valu
 pub use naming::{fit, hash, identity, labels, names, object, selector};
 pub use relations::{grant, protection, resolver, share};
 pub use reporting::{binding, condition, escape, event, quota, summary};
-pub use store::{actor, cache, footprint, interner, journal, packed, pending, table, triggers, unreadable};
+pub use store::{
+    actor, cache, footprint, interner, journal, memo, packed, pending, table, triggers, unreadable,
+};
 // Modules have the name of their kind, but editors and search tools hide a folder called `target`.
 pub use targets as target;
 pub use time::{backoff, duration, interruption, lease, moment, retry, schedule};

@@ -4,6 +4,7 @@
 //! text identifies the content, so that comparing or naming a chart needs no payload.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde_json::{Value, json};
 use solar_api as api;
@@ -11,6 +12,7 @@ use solar_api as api;
 use crate::hash::{ContentHash, PayloadHash};
 use crate::hostname;
 use crate::layout;
+use crate::memo::{LARGEST_INPUT, Memo};
 use crate::pull_access::PullAccess;
 
 /// Version of the templates and of all other code that turns an input into the bytes of a chart.
@@ -40,11 +42,55 @@ pub struct ReleaseContent<'a> {
     pub pull_secrets: &'a BTreeMap<Box<str>, Option<PullAccess>>,
 }
 
+/// A [`ReleaseContent`] that owns its fields.
+struct KeptContent {
+    names: [String; 3],
+    hashes: [PayloadHash; 2],
+    entrypoint: api::Entrypoint,
+    settings: Option<PayloadHash>,
+    pull_secrets: BTreeMap<Box<str>, Option<PullAccess>>,
+}
+
+impl KeptContent {
+    /// The hash of a chart that pulls from more repositories is not remembered.
+    const MOST_ADDRESSES: usize = 16;
+
+    fn of(content: &ReleaseContent<'_>) -> Option<Self> {
+        (content.pull_secrets.len() <= Self::MOST_ADDRESSES).then(|| Self {
+            names: [content.chart, content.component, content.target_namespace].map(str::to_owned),
+            hashes: [content.resources, content.values],
+            entrypoint: content.entrypoint.clone(),
+            settings: content.settings,
+            pull_secrets: content.pull_secrets.clone(),
+        })
+    }
+
+    fn content(&self) -> ReleaseContent<'_> {
+        let Self { names: [chart, component, target_namespace], entrypoint, pull_secrets, .. } = self;
+        let ([resources, values], settings) = (self.hashes, self.settings);
+        ReleaseContent {
+            chart,
+            component,
+            resources,
+            entrypoint,
+            values,
+            target_namespace,
+            settings,
+            pull_secrets,
+        }
+    }
+}
+
 impl ReleaseContent<'_> {
     /// Returns the content hash. It equals that of [`of_release`] for the configuration made from this input.
     pub fn hash(&self) -> PayloadHash {
-        let secrets = self.pull_secrets.iter().map(|(address, pull)| (address.to_string(), pull.clone()));
-        self.hash_with(by_host(secrets.collect()).into_iter())
+        static HASHES: Memo<KeptContent, PayloadHash> = Memo::new();
+        let compute = || {
+            let secrets = self.pull_secrets.iter().map(|(address, pull)| (address.to_string(), pull.clone()));
+            self.hash_with(by_host(secrets.collect()).into_iter())
+        };
+        let hint = (self.chart, self.resources, self.values, self.settings);
+        HASHES.of_borrowed(hint, |known| known.content() == *self, compute, |_| KeptContent::of(self))
     }
 
     fn hash_with(&self, secrets: impl Iterator<Item = (String, Option<PullAccess>)>) -> PayloadHash {
@@ -136,9 +182,7 @@ pub fn bootstrap_input(
     lines.text("bootstrap", &TEMPLATE_VERSION.to_string());
     lines.text("chart", &quoted(chart));
     for (name, release) in releases {
-        // These follow from the digest. While a chart that was begun is finished, they already describe the next one.
-        let release = api::BootstrapRelease { version_hash: None, settings_hash: None, ..release.clone() };
-        lines.text("release", &format!("{} {}", quoted(name), PayloadHash::of(&release).to_hex()));
+        lines.text("release", &describe_entry(name, release).line);
     }
     for record in removed {
         let api::RemovalRecord {
@@ -156,6 +200,34 @@ pub fn bootstrap_input(
     }
     lines.text("userdata", &userdata.to_hex());
     lines.hash()
+}
+
+/// An entry of a bootstrap chart as text.
+#[derive(PartialEq)]
+pub(crate) struct EntryTexts {
+    /// The entry as JSON.
+    pub(crate) json: String,
+    /// Its unique name and its hash.
+    line: String,
+}
+
+/// Returns the texts for the `entry` with the unique name `name`.
+pub(crate) fn describe_entry(name: &str, entry: &api::BootstrapRelease) -> Arc<EntryTexts> {
+    static TEXTS: Memo<(String, api::BootstrapRelease), Arc<EntryTexts>> = Memo::new();
+    let compute = || {
+        // These follow from the digest. While a chart that was begun is finished, they already describe the next one.
+        let hashed = api::BootstrapRelease { version_hash: None, settings_hash: None, ..entry.clone() };
+        Arc::new(EntryTexts {
+            json: serde_json::to_string(entry).unwrap_or_default(),
+            line: format!("{} {}", quoted(name), PayloadHash::of(&hashed).to_hex()),
+        })
+    };
+    TEXTS.of_borrowed(
+        (name, &entry.digest),
+        |known| known.0 == name && known.1 == *entry,
+        compute,
+        |texts| (texts.json.len() <= LARGEST_INPUT).then(|| (name.to_owned(), entry.clone())),
+    )
 }
 
 /// Returns the content hash of a task's chart. The chart's version is not part of it.

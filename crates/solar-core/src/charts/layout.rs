@@ -32,7 +32,7 @@ const TAG_PREFIX: &str = "v0.0.";
 
 /// Returns the chart path of `release` for Targets in `target_namespace`.
 pub fn release_repository(target_namespace: &str, release: &ObjectName) -> String {
-    under(&format!("{target_namespace}/{}/", release.namespace), &format!("release-{}", release.name))
+    under(&[target_namespace, "/", &release.namespace, "/"], &["release-", &release.name])
 }
 
 /// Returns the Release with the chart path `repository`, or `None` if it is not that of a Release. If the name was
@@ -50,7 +50,7 @@ pub(crate) fn assigned_version(stored: i64) -> i64 {
 
 /// Returns the chart path of the bootstrap charts of `target`.
 pub fn bootstrap_repository(target: &ObjectName) -> String {
-    under(&format!("{}/", target.namespace), &format!("bootstrap-{}", target.name))
+    under(&[&target.namespace, "/"], &["bootstrap-", &target.name])
 }
 
 /// Returns the name below the hostname of a Registry for `chart_path`. [`chart_path`] reverses it.
@@ -64,7 +64,7 @@ pub fn arrange(layout: RepositoryLayout, chart_path: &str) -> String {
 /// Returns the path for the charts that the controller keeps for a Component in `namespace`. No Target can push to it:
 /// the first segment is no name of a namespace, and the last has neither of their prefixes.
 pub fn component_repository(namespace: &str, component: &str) -> String {
-    under(&format!("{COMPONENTS}/{namespace}/"), &format!("chart-{component}"))
+    under(&[COMPONENTS, "/", namespace, "/"], &["chart-", component])
 }
 
 /// Returns the namespace of a [`component_repository`], below any path and in any layout.
@@ -116,9 +116,16 @@ fn parse_chart_path(repository: &str) -> Option<Cow<'_, str>> {
     Some(Cow::Borrowed(path_ends.map_or(repository, |(at, _)| &repository[at + 1..])))
 }
 
-fn under(prefix: &str, segment: &str) -> String {
-    let limit = MAX_REPOSITORY.saturating_sub(prefix.len()).min(MAX_CHART_NAME);
-    format!("{prefix}{}", fit(segment, limit))
+fn under(prefix: &[&str], segment: &[&str]) -> String {
+    let [start, rest] = [prefix, segment].map(|parts| parts.iter().map(|it| it.len()).sum::<usize>());
+    let limit = MAX_REPOSITORY.saturating_sub(start).min(MAX_CHART_NAME);
+    let mut path = String::with_capacity(start + rest);
+    path.extend(prefix.iter().chain(segment).copied());
+    if rest > limit {
+        let shortened = fit(&path[start..], limit);
+        path.replace_range(start.., &shortened);
+    }
+    path
 }
 
 /// Returns the last segment of a chart path. It is the name of the charts, unless they replace charts with another name.

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value, json};
-use solar_api::{ReleaseSpec, WorkloadSettings};
+use solar_api::{Entrypoint, ReleaseSpec, WorkloadSettings};
 
 use crate::component_version::CachedComponentVersion;
 use crate::footprint;
 use crate::hash::PayloadHash;
+use crate::memo::Memo;
 use crate::object::ObjectName;
 use crate::payload::{Excess, Field};
 use crate::settings::Settings;
@@ -36,6 +37,37 @@ pub struct Content {
     pub per_cluster: Option<Arc<PerCluster>>,
     /// How the workload is installed and removed, if the Release says so.
     pub settings: Option<Arc<Settings>>,
+}
+
+/// All that the hash of a [`Content`] with its version depends on.
+#[derive(Clone, PartialEq)]
+struct Hashed {
+    component_version: String,
+    target_namespace: Box<str>,
+    values: PayloadHash,
+    per_cluster: Option<PayloadHash>,
+    component: Box<str>,
+    resources: PayloadHash,
+    entrypoint: Entrypoint,
+    settings: Option<PayloadHash>,
+    has_chart: bool,
+}
+
+impl Hashed {
+    fn hash(&self) -> PayloadHash {
+        let mut parts = vec![
+            json!(self.component_version),
+            json!(self.target_namespace),
+            json!(self.values.to_hex()),
+            json!(self.per_cluster.map(PayloadHash::to_hex)),
+            json!(self.component),
+            json!(self.resources.to_hex()),
+            json!(self.entrypoint),
+        ];
+        parts.extend(self.settings.map(|it| json!(it.to_hex())));
+        parts.extend(self.has_chart.then(|| json!("chart")));
+        PayloadHash::of(&parts)
+    }
 }
 
 impl Content {
@@ -91,6 +123,7 @@ impl Content {
 
     /// Returns the hash with which the [id](Self::id) begins. An author could find two contents with one id, but not with one hash.
     pub fn hash(&self, version: &CachedComponentVersion) -> PayloadHash {
+        static HASHES: Memo<Hashed, PayloadHash> = Memo::new();
         let Self {
             component_version,
             has_chart,
@@ -103,18 +136,19 @@ impl Content {
             excess: _,
             memory: _,
         } = self;
-        let mut parts = vec![
-            json!(component_version.to_string()),
-            json!(target_namespace),
-            json!(values.to_hex()),
-            json!(per_cluster.as_ref().map(|it| it.hash.to_hex())),
-            json!(*version.component.name),
-            json!(version.resources.to_hex()),
-            json!(version.entrypoint),
-        ];
-        parts.extend(settings.as_ref().map(|it| json!(it.hash.to_hex())));
-        parts.extend(has_chart.then(|| json!("chart")));
-        PayloadHash::of(&parts)
+        let hashed = Hashed {
+            component_version: component_version.to_string(),
+            target_namespace: target_namespace.clone(),
+            values: *values,
+            per_cluster: per_cluster.as_ref().map(|it| it.hash),
+            component: (*version.component.name).into(),
+            resources: version.resources,
+            entrypoint: version.entrypoint.clone(),
+            settings: settings.as_ref().map(|it| it.hash),
+            has_chart: *has_chart,
+        };
+        let hint = (&hashed.component_version, values, hashed.per_cluster, hashed.settings, target_namespace);
+        HASHES.of_borrowed(hint, |known| *known == hashed, || hashed.hash(), |_| Some(hashed.clone()))
     }
 
     /// Returns the content with `version` as an object that shows their differences. The values are left out, because they

@@ -73,11 +73,16 @@ impl PayloadHash {
 
     /// Parses the result of [`Self::to_hex`], and nothing else.
     pub(crate) fn from_hex(hex: &str) -> Option<Self> {
-        let mut hash = Self([0; 32]);
+        let digit = |character: u8| match character {
+            b'0'..=b'9' => Some(character - b'0'),
+            b'a'..=b'f' => Some(character - b'a' + 10),
+            _ => None,
+        };
+        let (mut hash, hex) = (Self([0; 32]), <&[u8; 64]>::try_from(hex.as_bytes()).ok()?);
         for (at, byte) in hash.0.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(hex.get(2 * at..2 * at + 2)?, 16).ok()?;
+            *byte = (digit(hex[2 * at])? << 4) | digit(hex[2 * at + 1])?;
         }
-        (hash.to_hex() == hex).then_some(hash)
+        Some(hash)
     }
 }
 

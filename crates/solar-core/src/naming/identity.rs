@@ -71,7 +71,7 @@ impl<'a> Identity<'a> {
     /// Returns the names of the HelmReleases without their common beginning. All HelmReleases of a cluster share one
     /// namespace, so no two workloads may have one of these names in common.
     pub fn helm_releases(&self) -> impl Iterator<Item = String> + use<> {
-        let own = self.workload.map(|workload| format!("{}-{}", self.name, workload.component));
+        let own = self.workload.map(|workload| [self.name, workload.component].join("-"));
         [self.name.to_owned()].into_iter().chain(own)
     }
 
@@ -94,7 +94,7 @@ impl<'a> Identity<'a> {
 
 /// Returns the name that the template `solar.name` gives to a part of a Helm release.
 fn object_name(release: &str, part: &str) -> String {
-    let full = format!("{release}-{part}");
+    let full = [release, part].join("-");
     match full.get(..42).filter(|_| full.len() > MAX_RELEASE_NAME) {
         Some(start) => format!("{}-{}", start.trim_matches(['-', '.']), &sha256_hex(full.as_bytes())[..10]),
         None => full,
@@ -116,13 +116,15 @@ impl<'a> Workload<'a> {
 
     /// Parses `COMPONENT/NAMESPACE/CHART`, with or without `/RELEASE NAME/STORAGE NAMESPACE`.
     pub fn parse(text: &'a str) -> Option<Self> {
-        let parts: Vec<&str> = text.split('/').collect();
-        let ([component, namespace, chart], [release_name, storage_namespace]) = match parts[..] {
-            [component, namespace, chart] => ([component, namespace, chart], ["", ""]),
-            [component, namespace, chart, name, storage] => ([component, namespace, chart], [name, storage]),
+        let mut parts = text.split('/');
+        let (component, namespace, chart) = (parts.next()?, parts.next()?, parts.next()?);
+        let (release_name, storage_namespace) = match (parts.next(), parts.next(), parts.next()) {
+            (None, ..) => ("", ""),
+            (Some(name), Some(storage), None) => (name, storage),
             _ => return None,
         };
-        let is_valid = is_word(component) && parts.iter().all(|it| it.is_empty() || is_word(it));
+        let optional = [namespace, chart, release_name, storage_namespace];
+        let is_valid = is_word(component) && optional.iter().all(|it| it.is_empty() || is_word(it));
         is_valid.then_some(Self { component, namespace, chart, release_name, storage_namespace })
     }
 }

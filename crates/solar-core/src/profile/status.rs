@@ -93,6 +93,12 @@ pub fn status(
     Some(api::ProfileStatus { observed_generation: Some(generation), matched_targets, conditions, cause })
 }
 
+/// Returns whether the `new` status only counts further bindings.
+pub fn only_counts_more(stored: &api::ProfileStatus, new: &api::ProfileStatus) -> bool {
+    (1..new.matched_targets).contains(&stored.matched_targets)
+        && condition::same(&stored.conditions, &new.conditions)
+}
+
 fn ready(cache: &Cache, profile: &CachedProfile, refusals: &Refusals) -> Wanted {
     if let Err(error) = selector::validate(&profile.selector) {
         let message = format!(

@@ -10,7 +10,7 @@ use crate::hash::{ContentHash, PayloadHash};
 use crate::identity::{Identity, Workload};
 use crate::interner::Interner;
 use crate::object::ObjectName;
-use crate::{layout, values};
+use crate::{content, layout, values};
 
 /// For how many seconds an uninstallation counts against `maxUninstalls`.
 const COUNTS_FOR: i64 = 3_600;
@@ -73,6 +73,8 @@ pub struct InstalledRelease {
     /// Whether its values follow the Target's userdata.
     reads_userdata: bool,
     taken: Option<Arc<Taken>>,
+    /// `chart` of its entry, which each decision reads.
+    chart: Option<Arc<str>>,
     /// Its entry in the chart, as JSON. Most Targets share this text.
     entry: Arc<str>,
 }
@@ -106,7 +108,8 @@ impl InstalledRelease {
             reads_userdata: release.held_values.is_none()
                 && release.target_values.as_ref().is_some_and(values::reads_userdata),
             taken: None,
-            entry: serde_json::to_string(release).unwrap_or_default().into(),
+            chart: release.chart.as_deref().map(Into::into),
+            entry: content::describe_entry(name, release).json.as_str().into(),
         }
     }
 
@@ -133,6 +136,11 @@ impl InstalledRelease {
             identity_assumed: false,
             ..serde_json::from_str(&self.entry).unwrap_or_default()
         }
+    }
+
+    /// Returns the name and the version of its chart, if its Release chooses versions.
+    pub(crate) fn chart(&self) -> Option<&str> {
+        self.chart.as_deref()
     }
 
     /// Returns the versions that were withdrawn from its workload.
@@ -205,6 +213,7 @@ impl InstalledRelease {
         for text in [&mut self.name, &mut self.repository, &mut self.identity, &mut self.entry] {
             with.text(text);
         }
+        self.chart.iter_mut().for_each(|chart| with.text(chart));
     }
 }
 

@@ -5,6 +5,7 @@ pub mod cache;
 pub mod footprint;
 pub mod interner;
 pub mod journal;
+pub mod memo;
 pub mod packed;
 pub mod pending;
 pub mod table;

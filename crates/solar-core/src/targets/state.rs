@@ -356,6 +356,24 @@ impl TargetState {
         !self.recent.is_empty()
     }
 
+    /// Returns whether the last reconcile has begun something that the cache does not show as finished, and that the next
+    /// decision would only wait for: a task without a status, a mark or a deletion.
+    pub fn awaits_results(&self, cache: &Cache, target: &ObjectName) -> bool {
+        let task = |name: &Arc<str>| cache.render_tasks.get(&target.sibling(name.clone()));
+        let is_open = |action: &RecentAction| match action {
+            RecentAction::Create(name) => task(name).is_none_or(|it| it.status.get().conditions.is_empty()),
+            RecentAction::MarkReplaced(artifact) => cache
+                .bindings_between(target, &target.sibling(artifact.clone()))
+                .any(|it| it.replaced.is_none()),
+            RecentAction::Delete(uid) => {
+                cache.render_tasks.by(&IndexKey::Owner(target.clone())).any(|it| it.meta.uid == *uid)
+            }
+            _ => false,
+        };
+        // An answer leads to the next step at once.
+        !self.recent.keys().any(|it| matches!(it, RecentAction::Bind(..))) && self.recent.keys().any(is_open)
+    }
+
     /// Notes that `action` failed, so that the next reconcile repeats it.
     pub fn failed(&mut self, action: &RecentAction) {
         self.recent.remove(action);

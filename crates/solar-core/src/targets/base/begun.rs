@@ -19,7 +19,11 @@ pub struct Begun {
 
 impl Begun {
     /// Returns the content of the chart that was begun for `release`, if it belongs to the same `entry`.
-    pub(crate) fn content(&self, release: &ObjectName, entry: &str) -> Option<PayloadHash> {
-        self.releases.get(release).filter(|(begun, _)| begun == entry).map(|(_, content)| *content)
+    pub(crate) fn content(
+        &self,
+        release: &ObjectName,
+        entry: impl FnOnce() -> String,
+    ) -> Option<PayloadHash> {
+        self.releases.get(release).filter(|(begun, _)| *begun == entry()).map(|(_, content)| *content)
     }
 }

@@ -205,6 +205,19 @@ pub struct TargetPlan {
     pub wake_after: Option<Duration>,
 }
 
+/// So many new charts of one Target put about as much load on the servers as the smallest change.
+const CHARTS_PER_WEIGHT: usize = 8;
+
+impl TargetPlan {
+    /// Returns how many Targets with a small change the work of this one counts for.
+    pub fn weight(&self) -> u16 {
+        let is_for_chart =
+            |step: &&TargetStep| matches!(step, TargetStep::Bind(_) | TargetStep::CreateReleaseTask(_));
+        let weight = self.steps.iter().filter(is_for_chart).count().div_ceil(CHARTS_PER_WEIGHT);
+        u16::try_from(weight).unwrap_or(u16::MAX).max(1)
+    }
+}
+
 /// A step of a Target's reconcile.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TargetStep {

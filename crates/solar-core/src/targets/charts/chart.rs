@@ -11,6 +11,7 @@ use crate::condition;
 use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
 use crate::layout;
+use crate::memo::{LARGEST_INPUT, Memo};
 use crate::names;
 use crate::object::ObjectName;
 use crate::registry::CachedRegistry;
@@ -131,7 +132,9 @@ impl ChartState {
 
 /// Determines the progress of `chart`.
 pub(crate) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartState {
-    let artifact = chart.artifact(view);
+    // A task knows the name, which contains a hash.
+    let known = owned.task_at(&chart.coordinates).map(|task| task.artifact().clone());
+    let artifact = known.unwrap_or_else(|| chart.artifact(view));
     let bind_state = bind_state(view, owned, &chart, &artifact);
     let bind = bind_state.asks().then(|| BindRequest {
         artifact: artifact.name.clone(),
@@ -234,9 +237,9 @@ impl BindState {
 fn bind_state(view: &View<'_>, owned: &Owned, chart: &Chart, artifact: &ObjectName) -> BindState {
     let existing = view.cache.render_artifacts.get(artifact);
     if let Some(with) =
-        existing.map(|artifact| (*artifact.coordinates).clone()).filter(|has| *has != chart.coordinates)
+        existing.map(|artifact| &*artifact.coordinates).filter(|has| **has != chart.coordinates)
     {
-        return BindState::Collision(with);
+        return BindState::Collision(with.clone());
     }
     // A binding that marks the chart as replaced must be corrected first. Otherwise the chart would be deleted too
     // early.
@@ -305,10 +308,18 @@ fn with_task(
 /// Returns the digest of the chart if it can be pulled: the task has pushed it, and the artifact's status shows the
 /// same digest.
 fn pushed(task: &CachedRenderTask, artifact: Option<&CachedRenderArtifact>) -> Option<String> {
-    let status = task.status.get();
-    let succeeded = condition::is_true(&status.conditions, reason::JOB_SUCCEEDED);
-    let digest = status.digest.filter(|digest| succeeded && !digest.is_empty())?;
-    (artifact?.status.get().digest.as_ref() == Some(&digest)).then_some(digest)
+    static DIGESTS: Memo<[Box<[u8]>; 2], Option<String>> = Memo::new();
+    let artifact = artifact?;
+    let compute = || {
+        let status = task.status.get();
+        let succeeded = condition::is_true(&status.conditions, reason::JOB_SUCCEEDED);
+        let digest = status.digest.filter(|digest| succeeded && !digest.is_empty())?;
+        (artifact.status.get().digest.as_ref() == Some(&digest)).then_some(digest)
+    };
+    let statuses = [&*task.status.bytes, &*artifact.status.bytes];
+    let is_small = statuses.iter().all(|it| it.len() <= LARGEST_INPUT);
+    let is_input = |known: &[Box<[u8]>; 2]| [&*known[0], &*known[1]] == statuses;
+    DIGESTS.of_borrowed(statuses[0], is_input, compute, |_| is_small.then(|| statuses.map(Box::from)))
 }
 
 fn running(task: &CachedRenderTask, chart: &Chart, bound: bool) -> ChartProgress {

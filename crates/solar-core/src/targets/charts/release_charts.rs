@@ -13,6 +13,7 @@ use crate::coordinates::Coordinates;
 use crate::hash::{ContentHash, PayloadHash};
 use crate::hostname::{host_of, is_within};
 use crate::layout;
+use crate::memo::Memo;
 use crate::names;
 use crate::object::ObjectName;
 use crate::pull_access::PullAccess;
@@ -96,7 +97,7 @@ impl ReleaseCharts {
                 _ if held.contains(release) => false,
                 ChartProgress::WithoutTask | ChartProgress::Rendering => true,
                 ChartProgress::Rendered { .. } => {
-                    view.memory.begun.content(release, &entry(view, bound, assigned)) == Some(content)
+                    view.memory.begun.content(release, || entry(view, bound, assigned)) == Some(content)
                 }
                 _ => false,
             };
@@ -165,7 +166,10 @@ impl ReleaseCharts {
 impl ReleaseChart {
     /// Returns `settingsHash` for its entry.
     pub(crate) fn settings_hash(&self) -> String {
-        crate::hash::hash8(&self.settings.iter().flatten().map(|it| it.to_hex()).collect::<String>())
+        static HASHES: Memo<[Option<PayloadHash>; 2], String> = Memo::new();
+        HASHES.of(self.settings, |hashes| {
+            crate::hash::hash8(&hashes.iter().flatten().map(|it| it.to_hex()).collect::<String>())
+        })
     }
 
     fn create(&self) -> TargetStep {
@@ -345,15 +349,14 @@ fn release_chart(
         entrypoint: &bound.version.entrypoint,
         values,
         target_namespace: &assigned.namespace,
-        settings: (bound.amended_settings(assigned).map(|it| PayloadHash::of(&it)))
-            .or_else(|| bound.release.content.settings.as_ref().map(|it| it.hash)),
+        settings: bound.settings_hash(assigned),
         pull_secrets: &secrets,
     };
     let release = &bound.release.meta.name;
     let state_of =
         |content| chart_state(view, owned, tasks, registry, &bound.release, content, fault.as_deref());
     let newest = state_of(content.hash());
-    let begun = view.memory.begun.content(release, &entry(view, bound, assigned));
+    let begun = view.memory.begun.content(release, || entry(view, bound, assigned));
     let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.progress.is_begun());
     let begun = begun.map(state_of).filter(|begun| begun.progress.is_begun());
     ReleaseChart {

@@ -139,7 +139,7 @@ pub(crate) fn chart(bound: &BoundRelease) -> Option<String> {
 
 /// Returns whether `entry` has a lower version of the same [`chart`].
 pub(crate) fn is_behind(entry: &InstalledRelease, chart: &str) -> bool {
-    let own = entry.entry().chart.unwrap_or_default();
+    let own = entry.chart().unwrap_or_default();
     own.split_once(':').zip(chart.split_once(':')).is_some_and(|((name, version), (other, later))| {
         name == other && discovery::version(version) < discovery::version(later)
     })
@@ -153,16 +153,15 @@ pub(crate) fn objection(
     last: Option<&InstalledRelease>,
 ) -> Option<String> {
     let (release, (name, version)) = (&bound.release, chosen(bound)?);
-    // A plan does not know the version of a new address.
-    let is_built = discovery::names_content(&discovery::version(version)?);
     let running = match last {
-        Some(last) => Some(last.entry().chart?.strip_prefix(name)?.strip_prefix(':')?.to_owned()),
+        Some(last) => Some(last.chart()?.strip_prefix(name)?.strip_prefix(':')?),
         None => None,
     };
-    let running = running.as_deref();
     if running == Some(version) {
         return None;
     }
+    // A plan does not know the version of a new address.
+    let is_built = discovery::names_content(&discovery::version(version)?);
     let revision = last.and_then(|last| last.revision.as_ref()).map(|it| rollout::id_in(&it.name));
     let is_undone = release
         .rollout_state()

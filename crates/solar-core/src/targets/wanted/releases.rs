@@ -14,7 +14,9 @@ use crate::component_version::CachedComponentVersion;
 use crate::condition::Wanted;
 use crate::delivery::Baseline;
 use crate::grant;
+use crate::hash::PayloadHash;
 use crate::layout;
+use crate::memo::Memo;
 use crate::object::ObjectName;
 use crate::pull_secret::{self, PullSecrets};
 use crate::reference_grant::{CachedGrant, limits};
@@ -49,6 +51,20 @@ impl BoundRelease {
         let mut settings = named.unwrap_or_else(|| stated.clone());
         settings.helm.service_account_name = Some(account.to_owned());
         Some(settings)
+    }
+
+    /// Returns the hash of the settings for its chart, if there are any.
+    pub(crate) fn settings_hash(&self, assigned: &Assigned) -> Option<PayloadHash> {
+        type Input = (Option<PayloadHash>, Assigned, Option<String>);
+        static HASHES: Memo<Input, Option<PayloadHash>> = Memo::new();
+        let stated = self.release.content.settings.as_ref().map(|it| it.hash);
+        let account = self.grant.as_ref().and_then(|grant| grant.account());
+        HASHES.of_borrowed(
+            (stated, &assigned.identity),
+            |known| (known.0, &known.1, known.2.as_deref()) == (stated, assigned, account),
+            || self.amended_settings(assigned).map(|it| PayloadHash::of(&it)).or(stated),
+            |_| Some((stated, assigned.clone(), account.map(str::to_owned))),
+        )
     }
 
     /// Returns the unique name, which no two installed releases may share.
