@@ -7,7 +7,8 @@
 //! build of the program, each size runs with that one first.
 //!
 //! `releases=50` sets the number of Releases on each Target. With `removals`, it measures the first rollout, and then only
-//! what [`removals`] does, without the simple client. With `brief`, it ends after the changed Release.
+//! what [`removals`] does, without the simple client. With `brief`, it ends after the changed Release. With
+//! `applications`, it measures [`applications`] instead, always with the real servers.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_possible_truncation,
@@ -17,6 +18,7 @@
     reason = "a measurement on the machine's clock"
 )]
 
+mod applications;
 mod distance;
 mod removals;
 mod simple_client;
@@ -61,6 +63,9 @@ fn main() {
             }
             rows.extend(run(*kind, *targets, program::program));
         }
+    }
+    if rows.is_empty() {
+        return;
     }
     println!(
         "\n| servers | Targets | all ready | simple client | ratio | requests per Target | CPU time | memory | changed Release \
@@ -357,6 +362,10 @@ fn move_far_away(cluster: &mut TestCluster) {
 
 /// Measures one fleet, and returns its row of the table.
 fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<String> {
+    if has_argument("applications") {
+        applications::run(targets, build()).expect("the servers of `make tools`");
+        return None;
+    }
     let Some(mut cluster) = TestCluster::without_crds(kind, "bench") else {
         println!("{kind:?} {targets}: skipped, a binary is missing: make tools");
         return None;

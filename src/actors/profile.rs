@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
-use std::time::Duration;
 
 use object_actors::{Action, Context, Reconciler};
 use serde_json::json;
@@ -13,7 +12,9 @@ use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::labels;
 use solar_core::object::{Meta, ObjectName};
-use solar_core::profile::{self, BindingStep, CachedProfile, PROFILE, PROFILE_BINDINGS, Refusals};
+use solar_core::profile::{
+    self, BindingStep, CHECK_AGAIN, CachedProfile, CreatedBindings, PROFILE, PROFILE_BINDINGS, Refusals,
+};
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::table::IndexKey;
 
@@ -79,8 +80,13 @@ impl Reconciler for ProfileKind {
             profile::status(&cache, &profile, refusals, app.clock.wall())
         };
         if let Some(status) = status {
-            let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
             let stored = profile.status.get();
+            // Otherwise each new binding could cost a second write.
+            let are_more_coming = || app.actors.limiter_state().queued.contains_key(PROFILE_BINDINGS.0);
+            if profile::only_counts_more(&stored, &status) && are_more_coming() {
+                return failed.map(|()| Action::requeue(CHECK_AGAIN));
+            }
+            let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
             let written = write_status::<_, Profile, _>(ctx, expect, &stored, &status).await?;
             if let Some(written) = written {
                 keep(ctx, &written);
@@ -137,10 +143,14 @@ async fn has_bindings(ctx: &Context<ProfileKind>, profile: &CachedProfile) -> Re
 }
 
 /// What was last reported to each Profile: its uid, and why the API server refuses its binding for one Target.
-pub type Told = BTreeMap<ObjectName, (Box<str>, String)>;
+type Told = BTreeMap<ObjectName, (Box<str>, String)>;
 
-/// When to check that the watch shows a written binding.
-const CHECK_AGAIN: Duration = Duration::from_secs(10);
+/// What the actor for the bindings of one Target remembers.
+#[derive(Default)]
+pub struct BindingsMemory {
+    told: Told,
+    created: CreatedBindings,
+}
 
 /// The actors that manage the ReleaseBindings of Profiles, one for each Target.
 pub struct ProfileBindingsKind;
@@ -149,21 +159,24 @@ impl Reconciler for ProfileBindingsKind {
     const KIND: &'static str = PROFILE_BINDINGS.0;
     type App = App;
     type Message = Infallible;
-    type Memory = Told;
+    type Memory = BindingsMemory;
     type BackgroundResult = ();
     type Error = ReconcileError;
 
     /// Takes every step, even after one has failed: a refused Profile must not delay the others.
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         let watched = ctx.app.options.target.watched.as_deref();
-        let steps = profile::decide(&ctx.app.cache.read(), &ctx.key.object, watched);
-        // A binding may be deleted before the watch shows it. Then no event follows.
+        let mut steps = profile::decide(&ctx.app.cache.read(), &ctx.key.object, watched);
         let next = if steps.is_empty() { Action::await_change() } else { Action::requeue(CHECK_AGAIN) };
+        ctx.memory().created.skip(&mut steps, ctx.app.now());
         let mut failed = Ok(());
         let mut refused = Told::new();
         for step in steps {
             let profile = step.profile().clone();
-            let done = perform(&ctx.app, &ctx.key.object, step).await;
+            let done = perform(&ctx.app, &ctx.key.object, step.clone()).await;
+            if done.is_ok() {
+                ctx.memory().created.note(&step, ctx.app.now());
+            }
             // Only refusals are reported. After any other error, the last report stands.
             let cause =
                 done.as_ref().err().and_then(|error| error.refusal().or_else(|| told_before(ctx, &profile)));
@@ -177,8 +190,8 @@ impl Reconciler for ProfileBindingsKind {
         Ok(next)
     }
 
-    fn may_forget(_: &App, _: &ActorKey, told: &mut Told) -> bool {
-        told.is_empty()
+    fn may_forget(_: &App, _: &ActorKey, memory: &mut BindingsMemory) -> bool {
+        memory.told.is_empty() && memory.created.is_empty()
     }
 }
 
@@ -192,14 +205,14 @@ impl Explain for ProfileBindingsKind {
 
 /// Returns the reason that was last reported to `profile`.
 fn told_before(ctx: &Context<ProfileBindingsKind>, profile: &Meta) -> Option<String> {
-    let told = ctx.memory();
-    let (uid, cause) = told.get(&profile.name)?;
+    let memory = ctx.memory();
+    let (uid, cause) = memory.told.get(&profile.name)?;
     (*uid == profile.uid).then(|| cause.clone())
 }
 
 /// Reports to Profiles which bindings are refused, where that has changed.
 fn tell(ctx: &Context<ProfileBindingsKind>, refused: &Told) -> Result<(), ReconcileError> {
-    let before = ctx.memory().clone();
+    let before = ctx.memory().told.clone();
     let over = before.iter().filter(|(profile, _)| !refused.contains_key(*profile));
     let over = over.map(|(profile, (uid, _))| (profile, uid, None));
     let news = refused.iter().filter(|(profile, told)| before.get(*profile) != Some(*told));
@@ -209,8 +222,8 @@ fn tell(ctx: &Context<ProfileBindingsKind>, refused: &Told) -> Result<(), Reconc
         let message = ProfileMessage::BindingResult { uid: uid.clone(), cause: cause.clone() };
         ctx.send(&to, message).map_err(|undelivered| ReconcileError::Undelivered { to, undelivered })?;
         match cause {
-            Some(cause) => ctx.memory().insert(profile.clone(), (uid.clone(), cause)),
-            None => ctx.memory().remove(profile),
+            Some(cause) => ctx.memory().told.insert(profile.clone(), (uid.clone(), cause)),
+            None => ctx.memory().told.remove(profile),
         };
     }
     Ok(())

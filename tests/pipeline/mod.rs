@@ -16,6 +16,7 @@ mod gitops;
 mod hostnames;
 mod invalid_objects;
 mod labels;
+mod large_deliveries;
 mod large_targets;
 mod limits;
 mod mistakes;

@@ -73,7 +73,7 @@ const BUDGET: usize = 22;
 
 /// Returns the controller's requests by verb and resource. Watches are left out, because they do not depend on the
 /// number of Targets.
-fn requests(sim: &Simulation) -> BTreeMap<String, usize> {
+pub(super) fn requests(sim: &Simulation) -> BTreeMap<String, usize> {
     let mut counted = BTreeMap::new();
     for request in sim.server.requests() {
         if &*request.actor == "controller" && request.verb != Verb::Watch {
@@ -432,13 +432,17 @@ fn charts_that_were_begun_are_finished_before_others_are_begun() {
     });
 }
 
-/// Restarts the controller behind an API server that works on `at_once` requests at a time, and needs `latency` for each.
-/// Adds `targets` Targets meanwhile.
+/// Restarts the controller with [`start_behind`], and adds `targets` Targets meanwhile.
 async fn restart_behind(sim: &mut Simulation, targets: usize, at_once: usize, latency: Duration) {
     sim.running.shut_down().await;
     install_platform(sim);
     add_targets(sim, targets);
     sim.server.reset_requests();
+    start_behind(sim, at_once, latency);
+}
+
+/// Starts a controller behind an API server that works on `at_once` requests at a time, and needs `latency` for each.
+pub(super) fn start_behind(sim: &mut Simulation, at_once: usize, latency: Duration) {
     let (server, workers) = (sim.server.service_for("controller"), Arc::new(Semaphore::new(at_once)));
     let slow = tower::service_fn(move |request| {
         let (server, workers) = (server.clone(), workers.clone());

@@ -167,9 +167,7 @@ fn hand_out(ctx: &Context<ReleaseKind>, decision: Option<&Decision>) {
     };
     let affected = app.cache.hand_out(name, &handed);
     let cause = solar_core::triggers::cause_of_work("Release", name, affected.len());
-    for key in &affected {
-        app.actors.wake_for(key, ReconcileReason::RelatedChange, cause.clone());
-    }
+    app.actors.wake_all(affected.iter().map(|key| (key, ReconcileReason::RelatedChange)), cause.as_ref());
 }
 
 impl Explain for ReleaseKind {

@@ -69,6 +69,7 @@ impl Reconciler for TargetKind {
         store_lookup_result(ctx, &target);
         let mut plan = answered_plan(ctx, &target).await?;
         let published = publish_certificates(&ctx.app, &target, &mut plan).await;
+        let weight = plan.weight();
         let told = tell_bindings(ctx, &target, &plan.acceptances)?;
         if let Some(event) = plan.with_verdicts {
             ctx.app.events.emit(Regarding::new("Target", &target.meta), event);
@@ -88,7 +89,7 @@ impl Reconciler for TargetKind {
         // The push of the bootstrap chart does not count. A slow registry would hold up the rollout, and the render pool
         // has a limit of its own.
         let is_unfinished = plan.is_preparing || ctx.memory().core.awaits_effect();
-        Ok(action.unfinished(is_unfinished).postponed(plan.has_postponed))
+        Ok(action.unfinished(is_unfinished).weighing(weight).postponed(plan.has_postponed))
     }
 
     /// The finding of a check must not replace the answer to a request.
@@ -98,6 +99,10 @@ impl Reconciler for TargetKind {
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {
         target::debounce(&app.cache.read(), &key.object)
+    }
+
+    fn awaits_results(app: &App, key: &ActorKey, memory: &Self::Memory) -> bool {
+        memory.core.awaits_results(&app.cache.read(), &key.object)
     }
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {

@@ -338,13 +338,10 @@ impl Stream {
                 && Some(&*key.object.name) == meta.name.as_deref()
                 && Some(&*key.object.namespace) == meta.namespace.as_deref()
         };
-        span.in_scope(|| {
-            for key in affected {
-                let reason =
-                    if is_own(key) { ReconcileReason::Change } else { ReconcileReason::RelatedChange };
-                self.app.actors.wake_for(key, reason, cause.clone());
-            }
+        let woken = affected.iter().map(|key| {
+            (key, if is_own(key) { ReconcileReason::Change } else { ReconcileReason::RelatedChange })
         });
+        span.in_scope(|| self.app.actors.wake_all(woken, cause.as_ref()));
     }
 
     /// Returns the name that seeds this stream's random number generator.

@@ -1,0 +1,147 @@
+//! A first delivery as a team makes it: the Targets exist, and then all Releases appear at once, each with `chart` and
+//! `targetSelector`. Then one Release changes.
+
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use http::Method;
+use oci_registry::{Endpoint, HttpOptions, RegistryClient};
+use serde_json::{Value, json};
+use test_bed::{Generation, Registry};
+use test_support::components::chart;
+use test_support::program::Program;
+use test_support::test_cluster::{self, ServerKind, TestCluster};
+
+use crate::simple_client::{SimpleClient, Write};
+use crate::{API, POLL, PUSHES, Processes};
+use crate::{counted, object, peak_memory, releases, say, since, spent, total, until_idle, writes};
+
+/// A controller with its Targets.
+struct Fleet<'a> {
+    cluster: &'a TestCluster,
+    program: Program,
+    processes: Processes,
+    targets: usize,
+}
+
+/// Measures one fleet.
+pub fn run(targets: usize, command: Command) -> Option<()> {
+    let cluster = &TestCluster::new(ServerKind::Real, "bench")?;
+    let registry = Registry::builder(Generation::Three).start()?;
+    let names: Vec<_> = releases().into_iter().map(|(name, _)| name).collect();
+    println!("{targets} Targets, and {} Releases that select them", names.len());
+    cluster.install_namespaces();
+    let simple = SimpleClient::new(cluster);
+    let create = |plural: &str, objects: Vec<Value>| {
+        let writes = objects.into_iter().map(|object| Write(Method::POST, cluster.fleet(plural), object));
+        cluster.runtime.block_on(simple.send_all(writes.collect()));
+    };
+    let application = |name: &str, ring: &str| {
+        let chart = json!({ "url": publish(cluster, &registry, name), "version": "1.0.0" });
+        let selector = json!({ "matchLabels": { "ring": ring } });
+        let spec = json!({ "chart": chart, "uniqueName": name, "targetSelector": selector, "targetNamespace": name, "values": { "a": 1 } });
+        object("Release", json!({ "name": name }), spec)
+    };
+    let target = |name: &str, ring: &str| {
+        let spec = json!({ "renderRegistryRef": { "name": "charts" } });
+        object("Target", json!({ "name": name, "labels": { "ring": ring } }), spec)
+    };
+    let data = json!({ "username": "solar", "password": "solar-dev" });
+    let secret = json!({ "metadata": { "name": "login" }, "stringData": data });
+    cluster.ensure(&format!("/api/v1/namespaces/{}/secrets", cluster.namespace("fleet")), &secret);
+    let spec =
+        json!({ "hostname": registry.host(), "plainHTTP": true, "solarSecretRef": { "name": "login" } });
+    create("registries", vec![object("Registry", json!({ "name": "charts" }), spec)]);
+    let all = (0..targets).map(|number| target(&format!("target-{number}"), "all"));
+    create("targets", all.chain([target("solo", "solo")]).collect());
+    create("releases", vec![application("urgent", "solo")]);
+    let applications: Vec<_> = names.iter().map(|name| application(name, "all")).collect();
+
+    let flags = ["--leader-elect=false", "--discovery", "--stale-grace=1h", "--keep-bootstraps=3"];
+    let program = cluster.run_command(command, &cluster.kubeconfig("run"), &flags);
+    let fleet = Fleet { cluster, program, processes: Processes::of(cluster, Some(&registry)), targets };
+    fleet.until_solo_has(1);
+    until_idle(cluster, &fleet.program);
+
+    fleet.measure("new applications", ("workload", targets * names.len()), || {
+        let began = Instant::now();
+        create("releases", applications);
+        for quarter in 1..=3 {
+            fleet.until(|| fleet.ready() >= (targets * quarter / 4) as f64);
+            let figures =
+                [began.elapsed(), fleet.fix(quarter + 1)].map(|it| format!("{:.2}", it.as_secs_f64()));
+            say(
+                &format!("{quarter}/4 are ready after, and a fix for another Target takes, s"),
+                figures.join(" "),
+            );
+        }
+    });
+    for value in [2, 3] {
+        fleet.measure("one changed Release", ("Target", targets), || {
+            let pushes = total(&fleet.program, PUSHES) + targets as f64;
+            cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": value } } }));
+            fleet.until(|| total(&fleet.program, PUSHES) > pushes);
+        });
+    }
+    Some(())
+}
+
+/// Pushes a chart, and returns its address.
+fn publish(cluster: &TestCluster, registry: &Registry, name: &str) -> String {
+    let (endpoint, repository) = (Endpoint::anonymous(registry.host(), true), format!("charts/{name}"));
+    cluster.runtime.block_on(async {
+        let client = RegistryClient::over_http(&HttpOptions::default()).expect("a client");
+        client.push(&endpoint, &repository, "1.0.0", &chart("1.0.0", "")).await.expect("a push");
+    });
+    format!("oci://{}/{repository}", registry.host())
+}
+
+impl Fleet<'_> {
+    fn until(&self, is_done: impl Fn() -> bool) {
+        while !is_done() {
+            self.cluster.pause(POLL);
+        }
+    }
+
+    /// Returns the number of ready Targets, without `solo`.
+    fn ready(&self) -> f64 {
+        total(&self.program, "solar_targets{ready=\"True\"") - 1.0
+    }
+
+    fn until_solo_has(&self, version: usize) {
+        let has_arrived = |target: Value| {
+            test_cluster::is_ready(&target) && target["status"]["bootstrapVersion"] == version
+        };
+        while !self.cluster.get(&self.cluster.fleet("targets/solo")).is_some_and(has_arrived) {
+            self.cluster.pause(POLL / 5);
+        }
+    }
+
+    /// Returns how long it takes to give the Target `solo` this `version`.
+    fn fix(&self, version: usize) -> Duration {
+        let (began, change) = (Instant::now(), json!({ "spec": { "values": { "a": version } } }));
+        self.cluster.patch(&self.cluster.fleet("releases/urgent"), &change);
+        self.until_solo_has(version);
+        began.elapsed()
+    }
+
+    /// Runs `begin`, waits until all is done, and prints the cost for each of `count` units.
+    fn measure(&self, what: &str, (unit, count): (&str, usize), begin: impl FnOnce()) {
+        let (program, requests) = (&self.program, counted(&self.program, API, &["verb", "kind"]));
+        let reconciles = || counted(program, "solar_reconciles_total{", &["kind"]);
+        let (cpu, written, reconciled) = (spent(program).0, writes(program), reconciles());
+        let took = self.processes.measure(&format!("{what}, until the bookkeeping has ended"), || {
+            let began = Instant::now();
+            begin();
+            self.until(|| self.ready() >= self.targets as f64);
+            say("all are ready after, s", format!("{:.2}", began.elapsed().as_secs_f64()));
+            until_idle(self.cluster, program)
+        });
+        let totals = [took.as_secs_f64() * 1e3, (spent(program).0 - cpu) * 1e3, writes(program) - written];
+        let each = totals.map(|total| format!("{:.2}", total / count as f64));
+        say(&format!("  per {unit}: ms, the controller's CPU in ms, writes"), each.join(" "));
+        say("  API requests", since(&counted(program, API, &["verb", "kind"]), &requests));
+        say("  reconciles", since(&reconciles(), &reconciled));
+        say("  peak memory of the process, MiB", format!("{:.0}", peak_memory(program)));
+    }
+}

@@ -1,0 +1,175 @@
+//! Many Targets with many Releases each, behind an API server that cannot keep up. Load must cause no further work.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use solar_core::actor::ActorKey;
+use solar_core::object::ObjectName;
+use solar_core::release::RELEASE;
+use solar_core::release_binding::RELEASE_BINDING;
+use solar_core::render_artifact::RENDER_ARTIFACT;
+use solar_core::render_task::RENDER_TASK;
+use test_support::scene::{install_platform, is_ready, object, pass};
+use test_support::{Simulation, on_paused_time};
+use tokio::time::Instant;
+
+use super::request_counts::{requests, start_behind};
+
+/// Returns a controller whose API server works on two requests at a time, and needs `latency` for each. Its `targets` have no
+/// Release yet, and the Target `solo` has the Release `urgent`.
+async fn fleet(targets: usize, latency: Duration) -> Simulation {
+    let mut sim = Simulation::new();
+    sim.running.shut_down().await;
+    install_platform(&sim);
+    let names = (0..targets).map(|number| (format!("edge-{number}"), "all"));
+    for (name, ring) in names.chain([("solo".to_owned(), "solo")]) {
+        let mut target =
+            object("Target", "fleet", &name, json!({ "renderRegistryRef": { "name": "charts" } }));
+        target["metadata"]["labels"] = json!({ "ring": ring });
+        sim.server.install(target).unwrap();
+    }
+    select(&sim, "urgent", "solo");
+    start_behind(&mut sim, 2, latency);
+    pass(Duration::from_secs(120)).await;
+    assert!(is_ready(&sim, "solo"), "{}", sim.describe());
+    sim.server.reset_requests();
+    sim
+}
+
+fn select(sim: &Simulation, release: &str, ring: &str) {
+    let spec = json!({
+        "componentVersionRef": { "name": "web-1" }, "uniqueName": release, "targetSelector": { "matchLabels": { "ring": ring } },
+    });
+    sim.server.install(object("Release", "fleet", release, spec)).unwrap();
+}
+
+fn deliver(sim: &Simulation, releases: usize) {
+    (0..releases).for_each(|number| select(sim, &format!("app-{number}"), "all"));
+}
+
+async fn change(sim: &Simulation, release: &str, value: usize) {
+    sim.patch("releases", "fleet", release, json!({ "spec": { "values": { "a": value } } })).await;
+}
+
+/// Waits until so many Targets of the fleet are ready with a chart that has `text`, and `releases` workloads.
+async fn until_ready(sim: &Simulation, targets: usize, releases: usize, text: &str) {
+    let is_done = |target: &Value| {
+        let name = target["metadata"]["name"].as_str().unwrap();
+        let task = format!("render-tgt-{name}-{}", target["status"]["bootstrapVersion"]);
+        is_ready(sim, name)
+            && sim.server.get_object("RenderTask", "fleet", &task).is_some_and(|task| {
+                let entries = task["spec"]["bootstrap"]["input"]["releases"].as_object().unwrap();
+                entries.values().filter(|it| it["tag"].as_str().unwrap().contains(text)).count() == releases
+            })
+    };
+    let began = Instant::now();
+    while sim.server.objects("Target").filter(is_done).count() < targets {
+        assert!(began.elapsed() < Duration::from_mins(30), "{}", sim.describe());
+        pass(Duration::from_secs(1).max(began.elapsed() / 50)).await;
+    }
+}
+
+/// Returns how long a change takes for the Target `solo`.
+async fn fix(sim: &Simulation, version: usize) -> Duration {
+    let began = Instant::now();
+    change(sim, "urgent", version).await;
+    let has_arrived = |sim: &Simulation| {
+        let solo = sim.server.get_object("Target", "fleet", "solo").unwrap();
+        solo["status"]["chartURL"].as_str().unwrap().ends_with(&format!("v0.0.{version}"))
+    };
+    sim.until("the fix has arrived", has_arrived).await;
+    began.elapsed()
+}
+
+/// With the slower server, the delivery takes longer than bookkeeping can be postponed.
+#[test]
+fn a_slow_api_server_gets_no_more_requests_than_a_quick_one() {
+    const TARGETS: usize = 60;
+    const RELEASES: usize = 20;
+    let cost = |latency: u64| {
+        on_paused_time(move || async move {
+            let sim = fleet(TARGETS, Duration::from_millis(latency)).await;
+            let began = Instant::now();
+            deliver(&sim, RELEASES);
+            until_ready(&sim, TARGETS / 4, RELEASES, "v").await;
+            let (quarter, begun) = (began.elapsed(), sim.server.count("RenderTask") / (RELEASES + 1));
+            until_ready(&sim, TARGETS, RELEASES, "v").await;
+            let all = began.elapsed();
+            pass(Duration::from_mins(10)).await;
+            let counted = requests(&sim);
+            println!(
+                "{latency} ms: a quarter after {quarter:?} with {begun} begun, all after {all:?}: {counted:#?}"
+            );
+            assert!(quarter < all / 2 && begun < TARGETS / 2, "Targets become ready one after another");
+            assert_eq!(counted["create releasebindings "], TARGETS * RELEASES);
+            assert_eq!(counted["patch releasebindings status"], TARGETS * RELEASES);
+            assert!(counted["patch profiles status"] < TARGETS * RELEASES / 4);
+            assert!(
+                sim.server
+                    .objects("Profile")
+                    .all(|it| [1, TARGETS].iter().any(|n| it["status"]["matchedTargets"] == *n))
+            );
+            assert_eq!(counted["patch rendertasks status"], counted["create rendertasks "]);
+            sim.shut_down().await;
+            (all, counted.values().sum::<usize>())
+        })
+    };
+    let ((_, quick), (took, slow)) = (cost(10), cost(150));
+    assert!(took > object_actors::LONGEST_POSTPONEMENT, "{took:?}");
+    assert!(slow * 100 <= quick * 102, "{slow} requests instead of {quick}");
+}
+
+#[test]
+fn a_fix_takes_two_seconds_beside_a_first_delivery_or_a_commit_that_changes_everything() {
+    const TARGETS: usize = 40;
+    const RELEASES: usize = 50;
+    on_paused_time(|| async {
+        let (sim, mut times) = (fleet(TARGETS, Duration::from_millis(12)).await, Vec::new());
+        deliver(&sim, RELEASES);
+        for tag in ["v0.0.1-", "v0.0.2-"] {
+            for ready in [12, 20, 28] {
+                until_ready(&sim, ready, RELEASES, tag).await;
+                times.push(fix(&sim, times.len() + 2).await);
+            }
+            until_ready(&sim, TARGETS, RELEASES, tag).await;
+            pass(Duration::from_secs(60)).await;
+            for number in 0..RELEASES {
+                change(&sim, &format!("app-{number}"), 1).await;
+            }
+        }
+        println!("{times:?}");
+        assert!(times.iter().all(|time| *time < Duration::from_secs(2)), "{times:?}");
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_change_wakes_nothing_that_belongs_to_other_releases() {
+    on_paused_time(|| async {
+        let sim = fleet(3, Duration::from_millis(1)).await;
+        deliver(&sim, 10);
+        until_ready(&sim, 3, 10, "v").await;
+        pass(Duration::from_secs(120)).await;
+        let mut others = Vec::new();
+        for kind in [RELEASE, RELEASE_BINDING, RENDER_TASK, RENDER_ARTIFACT] {
+            for object in sim.server.objects(kind.0) {
+                let name = ObjectName::new("fleet", object["metadata"]["name"].as_str().unwrap());
+                let text = format!("{name} {}", object["spec"]);
+                others.extend(
+                    (text.contains("app-1") && !text.contains("app-0")).then(|| ActorKey::new(kind, name)),
+                );
+            }
+        }
+        assert_eq!(others.len(), 1 + 3 + 3 + 1);
+        let began = Instant::now();
+        change(&sim, "app-0", 1).await;
+        until_ready(&sim, 3, 1, "v0.0.2-").await;
+        pass(Duration::from_secs(5)).await;
+        let has_woken =
+            |key: &ActorKey| sim.running.app.actors.history(key).iter().any(|it| it.started >= began);
+        assert!(has_woken(&ActorKey::new(RELEASE, ObjectName::new("fleet", "app-0"))));
+        others.retain(has_woken);
+        assert!(others.is_empty(), "{others:?}");
+        sim.shut_down().await;
+    });
+}
