@@ -29,8 +29,8 @@ pub(crate) fn addresses<'a>(parts: &[Part<'a>]) -> BTreeSet<&'a Address> {
     parts.iter().flat_map(beside).map(|(_, resident)| &resident.side.setup.chart).collect()
 }
 
-/// Returns the neighbours of all `parts`, each on at most `count` Targets. It leaves out those whose charts show that the `gains`
-/// do not concern them.
+/// Returns the neighbours of all `parts`, each on at most `count` Targets. It leaves out a neighbour if its chart shows that the `gains`
+/// do not concern it.
 pub(crate) fn of<'a>(
     parts: &[Part<'a>],
     gains: &Gains<'_>,

@@ -30,13 +30,14 @@ fn without_identity(meta: &Meta, name: &ObjectName) -> Meta {
 }
 
 impl World {
-    /// Returns for each of `targets` the position of the first one that is like it.
+    /// Returns for each of `targets` the position of the first Target with the same likeness.
     pub(super) fn models(&self, targets: &[Arc<CachedTarget>]) -> Vec<usize> {
         let (selected, mut known) = (self.selected_labels(), BTreeMap::<_, Vec<_>>::new());
         let model = |(position, target): (usize, &Arc<CachedTarget>)| {
             let Some(own) = self.likeness(target, &selected) else { return position };
             let past = self.installed.past(&target.meta.name).map(|it| &it.model);
-            let similar = known.entry((past, own.target.labels.clone())).or_default();
+            let similar =
+                known.entry((past, own.target.labels.clone(), own.registry_bindings.clone())).or_default();
             if let Some((first, _)) = similar.iter().find(|(_, other)| *other == own) {
                 return *first;
             }

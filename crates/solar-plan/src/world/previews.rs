@@ -1,4 +1,4 @@
-//! Makes the controller's decision for all Targets, and only once for those that are [alike](super::alike).
+//! Makes the controller's decision for all Targets. Targets that are [alike](super::alike) share one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -8,9 +8,8 @@ use serde_json::{Value, json};
 use super::*;
 use crate::manifests::Manifest;
 
-/// The bindings of the Releases `app` and `app-m` have another order on the Targets before and after `m`.
 const TARGETS: [&str; 10] = ["a", "b", "c", "d", "e", "v", "w", "x", "y", "z"];
-const RELEASES: [&str; 4] = ["app", "app-m", "db", "web"];
+const RELEASES: [&str; 4] = ["app", "cache", "db", "web"];
 
 /// The kind, the namespace and the name of an object.
 type Key = (&'static str, &'static str, &'static str);
@@ -275,4 +274,57 @@ fn only_targets_that_differ_in_more_than_their_values_get_a_decision_of_their_ow
     let models: Vec<_> =
         compare(&old, &new, "an upgrade").iter().map(|it| it.model.name.to_string()).collect();
     assert_eq!(models, ["a", "a", "c", "c", "e"]);
+}
+
+#[test]
+fn a_small_difference_between_two_targets_can_change_their_decisions() {
+    let release = |more: Value| {
+        let mut spec = json!({ "chart": { "url": "oci://r.example/app", "version": "1.0.0" } });
+        Dice(0, 0).vary(&mut spec, 1, more);
+        json!({ "spec": spec })
+    };
+    let binding =
+        |to: &str| json!({ "spec": { "releaseRef": { "name": "app" }, "targetRef": { "name": to } } });
+    let profile = |of: &str, selector: Value| json!({ "spec": { "releaseRef": { "name": of }, "targetSelector": selector } });
+    let key = |kind, name| -> Key { (kind, "fleet", name) };
+    let app = || (key("Release", "app"), release(json!({})));
+    let dangling = || (key("Profile", "lost"), profile("missing", json!({ "matchLabels": { "site": "z" } })));
+    let rivals = vec![
+        app(),
+        (key("Release", "rival"), release(json!({}))),
+        (key("Profile", "of"), profile("app", json!({}))),
+        (key("Profile", "of-m"), profile("rival", json!({}))),
+    ];
+    for (case, old, new) in [
+        ("the order of the bindings", Vec::new(), rivals),
+        (
+            "a label that a Profile without a Release selects",
+            vec![dangling(), (key("Release", "app"), release(json!({ "targetSelector": {} })))],
+            vec![dangling()],
+        ),
+        (
+            "a binding that names a missing Target now",
+            vec![
+                app(),
+                (key("ReleaseBinding", "one"), binding("a")),
+                (key("ReleaseBinding", "two"), binding("z")),
+            ],
+            vec![app(), (key("ReleaseBinding", "two"), binding("missing"))],
+        ),
+    ] {
+        let [old, new] = [old, new].map(|objects| {
+            let (mut files, registry) = (Files::from_iter(objects), key("Registry", "charts"));
+            files.insert(registry, Dice(0, 0).object(registry));
+            for name in ["a", "z"] {
+                let spec = json!({ "renderRegistryRef": { "name": "charts" } });
+                files.insert(
+                    key("Target", name),
+                    json!({ "metadata": { "labels": { "site": name } }, "spec": spec }),
+                );
+            }
+            files
+        });
+        let previews = compare(&old, &new, case);
+        assert_ne!(facts(&previews[0].preview), facts(&previews[1].preview), "{case}");
+    }
 }
