@@ -54,6 +54,9 @@ pub struct ConvertArgs {
     /// Convert this application although it would be set aside; can be repeated
     #[arg(long = "accept", value_name = "NAME")]
     pub accepted: Vec<String>,
+    /// Confirm that no other cluster reads the same files in git. Steps that remove applications from a parent need this
+    #[arg(long)]
+    pub all_clusters: bool,
 }
 
 fn pair(text: &str) -> Result<(String, String), String> {
@@ -94,11 +97,22 @@ pub fn run(args: &ConvertArgs) -> Result<(), String> {
         canary: args.canary.clone(),
         push: args.push.clone(),
         accepted: args.accepted.iter().cloned().collect(),
+        all_clusters: args.all_clusters,
     };
     let conversion = solar_convert::convert(&read(args)?, &options, &Local)?;
+    let (old, releases) =
+        (left_over(&args.output, &args.output, &conversion.files), args.output.join("releases"));
+    let applied: Vec<_> =
+        old.iter().filter(|it| it.parent() == Some(&*releases)).map(|it| it.display().to_string()).collect();
+    if !applied.is_empty() {
+        return Err(format!(
+            "the steps would also apply {} from an earlier run, so nothing is written: delete what has not moved in, or choose another --output",
+            applied.join(", ")
+        ));
+    }
     write(&args.output, &conversion.files)?;
     say(conversion.report.trim_end());
-    for file in left_over(&args.output, &args.output, &conversion.files) {
+    for file in old {
         warning(&format!(
             "{} is from an earlier run, and the steps do not cover it: delete it unless it has moved in",
             file.display()

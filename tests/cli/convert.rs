@@ -58,8 +58,9 @@ fn build_accepts_the_output_and_a_second_run_keeps_every_edit() {
     assert_eq!(run(folder, convert).0, Some(0));
     assert!(fs::read_to_string(&file).unwrap().contains("replicas: 2"));
     fs::write(folder.join("test.yaml"), saved("other", 2)).unwrap();
-    let said = run(folder, "convert -f test.yaml -o fleet").1;
-    assert!(said.contains("warning: fleet/releases/web.yaml is from an earlier run"), "{said}");
+    let (code, said) = run(folder, "convert -f test.yaml -f prod=test.yaml -o fleet");
+    assert!(code == Some(1) && said.contains("apply fleet/releases/web.yaml from an earlier run"), "{said}");
+    assert!(!folder.join("fleet/releases/other.yaml").exists());
 }
 
 #[test]
@@ -147,10 +148,11 @@ fn the_steps_for_argo_cd_wait_until_the_parent_has_dropped_its_child_and_refuse_
     };
     let child =
         json!({ "group": "argoproj.io", "kind": "Application", "namespace": "default", "name": "web" });
+    let operation = json!({ "operation": {}, "phase": "Succeeded", "startedAt": "2025-01-01T00:00:00Z" });
     let folder = folder_with(&[
         ("crd.yaml", &fs::read_to_string(crd).unwrap()),
         ("root.json", &application("root", json!({ "resources": [child] })).to_string()),
-        ("web.json", &application("web", json!({})).to_string()),
+        ("web.json", &application("web", json!({ "operationState": operation })).to_string()),
     ]);
     let kubeconfig = cluster.kubeconfig(ADMIN);
     let path = format!("{}:{}", kubectl.parent().unwrap().display(), std::env::var("PATH").unwrap());
@@ -172,11 +174,18 @@ fn the_steps_for_argo_cd_wait_until_the_parent_has_dropped_its_child_and_refuse_
     succeed("kubectl create -f crd.yaml && kubectl wait --for=condition=Established -f crd.yaml");
     succeed("kubectl create -f root.json -f web.json");
     let context = succeed("kubectl config current-context");
-    let convert =
-        format!("convert -o fleet --kubeconfig {} --context {}", kubeconfig.display(), context.trim());
+    let convert = format!(
+        "convert -o fleet --all-clusters --kubeconfig {} --context {}",
+        kubeconfig.display(),
+        context.trim()
+    );
     let report = run(folder.path(), &convert).1;
     let commands: Vec<_> = report.lines().filter_map(|it| it.strip_prefix("  $ ")).collect();
-    let [stops @ .., _apply, resume, delete] = &commands[2..] else { panic!("{report}") };
+    let [unchanged, stops @ .., _apply, resume, delete] = &commands[3..] else { panic!("{report}") };
+    succeed(unchanged);
+    let synced = json!({ "status": { "operationState": { "startedAt": "2025-01-02T00:00:00Z" } } });
+    succeed(&format!("kubectl patch applications web --type merge -p '{synced}'"));
+    assert!(!shell(unchanged).status.success());
     for command in stops {
         succeed(command);
         let (code, said) = run(folder.path(), &convert);

@@ -282,7 +282,7 @@ fn two_clusters_move_in_by_the_printed_steps_and_lose_no_object() {
             assert_eq!(objects["Secret shop/db"][3]["password"], BASE64_STANDARD.encode(PASSWORD));
         }
 
-        let flags = format!("--repository {}=. --push {CHARTS} --output fleet", git.url());
+        let flags = format!("--repository {}=. --push {CHARTS} --output fleet --all-clusters", git.url());
         let convert = format!("solar-controller convert --context edge-1 --context edge-2 {flags}");
         let report = team.run(&convert);
         eprintln!("{report}");

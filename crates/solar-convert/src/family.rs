@@ -19,13 +19,12 @@ pub(crate) fn link(all: &mut [Application<'_>]) {
         let (home, object) = (it.home, it.object);
         index.entry((&home.name, it.kind)).or_default().entry(&object.name).or_default().push(at);
     }
+    let mut unknown = Vec::new();
     for at in 0..all.len() {
         for (kind, namespace, name) in named_parents(&all[at]) {
             match find(all, &index, &all[at].home.name, kind, &namespace, &name)[..] {
                 [parent] => add_link(all, parent, at),
-                _ => all[at].note(format!(
-                    "The {kind:?} {name} has created it, but is not among the objects. If it still exists, stop it first"
-                )),
+                _ => unknown.push((at, kind, name)),
             }
         }
     }
@@ -51,6 +50,14 @@ pub(crate) fn link(all: &mut [Application<'_>]) {
             for child in children {
                 add_link(all, at, child);
             }
+        }
+    }
+    // No step could stop such a parent. One on another cluster is only found by its own list of objects.
+    for (at, kind, name) in unknown {
+        if !all[at].parents.iter().any(|it| all[*it].kind == kind) {
+            all[at].set_aside(format!(
+                "The {kind:?} {name} has created it, but is not among the objects. Add it, unless it no longer exists"
+            ));
         }
     }
 }
@@ -278,7 +285,8 @@ fn other_creator(application: &Application<'_>) -> Option<String> {
     let object = application.object;
     let owner = items(&object.metadata["ownerReferences"]).iter().find(|it| it["kind"] != "ApplicationSet");
     let set = object.has_key("resourceset.fluxcd.controlplane.io/").then_some("ResourceSet");
-    owner.map(|it| text(&it["kind"])).or(set).map(str::to_owned)
+    let is_from_helm = application.parents.is_empty() && object.has_key("meta.helm.sh/release-name");
+    owner.map(|it| text(&it["kind"])).or(set).or(is_from_helm.then_some("Helm release")).map(str::to_owned)
 }
 
 /// Returns whether a password may have reached the spec of `at`, also through several parents. `below` ends cycles.

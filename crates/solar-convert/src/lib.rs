@@ -8,13 +8,14 @@
 //! | translate each object | `fields`, `sources`, `helm_release`, `kustomization`, `argo`, `parameters`, `overlay` |
 //! | decide what moves | `family`, `unread`, `names`, `order` |
 //! | merge the clusters | `releases`, `values`, `registries` |
-//! | print | `output`, `report`, `steps`, `kubectl` |
+//! | print | `output`, `report`, `guards`, `steps`, `kubectl` |
 
 mod application;
 mod argo;
 mod checkout;
 mod family;
 pub mod fields;
+mod guards;
 mod helm_release;
 mod input;
 mod json;
@@ -68,6 +69,8 @@ pub struct Options {
     pub push: Option<String>,
     /// The applications that move in spite of what would set them aside.
     pub accepted: BTreeSet<String>,
+    /// Whether the user has confirmed that no other cluster reads the same files in git.
+    pub all_clusters: bool,
 }
 
 impl Options {
@@ -111,6 +114,7 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
         }
     }
     names::check_targets(&applications, options)?;
+    progress::check_output(&applications, options, disk)?;
     family::link(&mut applications);
     names::assign(&mut applications);
     if let Some(name) = options.accepted.iter().find(|name| !applications.iter().any(|it| it.name == **name))
@@ -122,10 +126,10 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
     order::translate(&mut applications);
     let moving: Vec<_> = applications.iter().filter(|it| it.fate == Fate::Moves).collect();
     let aside: Vec<_> = applications.iter().filter(|it| it.fate == Fate::SetAside).collect();
-    let (mut files, count) = releases::files(&moving, &aside, options);
+    let (mut files, names) = releases::files(&moving, &aside, options);
     files.extend(registries::files(&moving, options));
     let (mut report, steps) =
-        (report::write(&applications, count, options), steps::write(&applications, options));
+        (report::write(&applications, names.len(), options), steps::write(&applications, &names, options));
     if !steps.is_empty() {
         let copy = output::one_line(&checkouts.show(&options.output.join(output::STEPS)));
         report.extend([

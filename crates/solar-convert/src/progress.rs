@@ -1,10 +1,12 @@
 //! Refuses a run whose input the steps of an earlier run have changed.
 
-use crate::application::Kind;
+use solar_build::input::documents;
+
+use crate::application::{Application, Kind};
 use crate::checkout::relative;
 use crate::input::{Cluster, Object};
 use crate::kubectl::arguments;
-use crate::output::{STEPS, is_own, one_line};
+use crate::output::{STEPS, TARGETS, is_own, one_line};
 use crate::{Disk, Options, argo, slug};
 
 /// The annotation of each object that the steps have stopped, and have not yet resumed or deleted.
@@ -32,6 +34,26 @@ pub(crate) fn check(clusters: &[&Cluster], options: &Options, disk: &dyn Disk) -
         }
     }
     Ok(())
+}
+
+/// Fails if the output is from a run with a further Target. That may have moved in, and the new Releases would not select it.
+pub(crate) fn check_output(
+    all: &[Application<'_>],
+    options: &Options,
+    disk: &dyn Disk,
+) -> Result<(), String> {
+    let earlier = disk.text(&options.output.join(TARGETS)).unwrap_or_default();
+    let earlier = documents(&earlier).unwrap_or_default();
+    let mut names =
+        earlier.iter().filter(|it| it["kind"] == "Target").filter_map(|it| it["metadata"]["name"].as_str());
+    match names.find(|name| !all.iter().any(|it| it.target == *name)) {
+        Some(name) => Err(one_line(&format!(
+            "{} has Releases for the Target {name}, which this run lacks, so nothing is written: pass that cluster, too, \
+             or delete the earlier result if nothing has moved in",
+            relative(&options.directory, &options.output)
+        ))),
+        None => Ok(()),
+    }
 }
 
 fn is_stopped(object: &Object) -> bool {

@@ -16,14 +16,14 @@ const MAX_OVERRIDES: usize = 64;
 
 type Members<'a> = Vec<&'a Application<'a>>;
 
-/// Returns one file for each application with its overlays, and the number of Releases for the `moving` applications.
+/// Returns one file for each application with its overlays, and the names of the Releases for the `moving` applications.
 pub(crate) fn files<'a>(
     moving: &[&'a Application<'a>],
     aside: &[&'a Application<'a>],
     options: &Options,
-) -> (Vec<File>, usize) {
+) -> (Vec<File>, Vec<String>) {
     let mut taken: BTreeSet<_> = moving.iter().chain(aside).map(|it| it.name.clone()).collect();
-    let (mut files, mut named, mut count) = (Vec::new(), BTreeSet::new(), 0);
+    let (mut files, mut named, mut releases) = (Vec::new(), BTreeSet::new(), Vec::new());
     for (folder, applications) in [("releases", moving), (ASIDE, aside)] {
         let mut by_name = BTreeMap::<_, Members<'_>>::new();
         for application in applications {
@@ -44,14 +44,14 @@ pub(crate) fn files<'a>(
                     options,
                     spec(&group, Path::new(folder), &name, options, &mut files),
                 ));
+                releases.extend((folder != ASIDE).then(|| name.clone()));
                 first.get_or_insert(name);
             }
-            count += if folder == ASIDE { 0 } else { documents.len() };
             let path = Path::new(folder).join(format!("{}.yaml", first.unwrap_or_default()));
             files.push(File::new(path, &comments(&members), &documents));
         }
     }
-    (files, count)
+    (files, releases)
 }
 
 fn comments(members: &[&Application<'_>]) -> Vec<String> {

@@ -40,10 +40,13 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
     let is_left_out = |it: &&Application<'_>| {
         matches!(it.fate, Fate::Retires | Fate::Creates) || it.fate == Fate::IsFlux && !it.children.is_empty()
     };
-    for parent in all.iter().filter(is_left_out) {
-        for what in parent.obstacles.iter().chain(&parent.notes) {
-            remarks.entry(what).or_default().insert(parent.object.title());
-        }
+    let findings: Vec<_> = all
+        .iter()
+        .filter(is_left_out)
+        .flat_map(|parent| parent.obstacles.iter().chain(&parent.notes).map(move |it| (fact(it), parent)))
+        .collect();
+    for (what, parent) in &findings {
+        remarks.entry(what).or_default().insert(parent.object.title());
     }
     let has_chart =
         |it: &&Application<'_>| matches!(it.content, Some(Content::Published(_) | Content::Chart(_)));
@@ -61,7 +64,7 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
     let mut text = String::new();
     for (title, section) in [
         ("Left out".to_owned(), &left_out),
-        ("Found in the parents that are left out".to_owned(), &remarks),
+        ("Found in the parents that are left out, for information only".to_owned(), &remarks),
         (format!("Set aside in {}", relative(&options.directory, &options.output.join(ASIDE))), &obstacles),
         ("Different after the move".to_owned(), &notes),
         ("Not converted".to_owned(), &surroundings(all)),
@@ -82,6 +85,15 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
         count(Fate::SetAside),
         targets.len()
     )
+}
+
+/// Returns a finding without what to do about it, which only an application with a Release needs.
+fn fact(finding: &str) -> String {
+    let first = finding.split(". ").next().unwrap_or_default();
+    match first.rsplit_once(": ") {
+        Some((field, _)) => format!("{field} has no equal here"),
+        None => first.to_owned(),
+    }
 }
 
 /// Returns the image automation and the notifications.

@@ -14,7 +14,7 @@ use crate::json::{is_set, text};
 use crate::kubectl::{Batch, annotate, arguments, batches, patch, until_dropped, word};
 use crate::output::one_line;
 use crate::progress::STOPPED;
-use crate::{LABEL, Options, argo, order, slug};
+use crate::{LABEL, Options, argo, guards, order, slug};
 
 fn command(line: &str) -> String {
     format!("  $ {}", one_line(line))
@@ -24,11 +24,16 @@ fn advice(line: &str) -> String {
     format!("  - {}", one_line(line))
 }
 
-/// Returns the steps, or an empty text if nothing moves.
-pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
+/// Returns the steps, or what they need first, or an empty text if nothing moves. `releases` are the new names.
+pub(crate) fn write(all: &[Application<'_>], releases: &[String], options: &Options) -> String {
     let going: BTreeSet<_> = (0..all.len()).filter(|it| all[*it].fate.goes()).collect();
     if going.is_empty() {
         return String::new();
+    }
+    let missing: Vec<_> = guards::missing(all, options).iter().map(|it| advice(it) + "\n").collect();
+    if !missing.is_empty() {
+        return "There are no steps yet, so do not apply the Releases. Settle this, and run `convert` again:\n"
+            .to_owned() + &missing.concat();
     }
     let above: BTreeSet<_> = going.iter().flat_map(|it| ancestors(all, *it)).collect();
     let mut staying: Vec<_> = above.difference(&going).copied().collect();
@@ -45,10 +50,18 @@ pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
     };
     let deleted = batches(all, going.iter().copied().filter(|it| all[*it].kind != Kind::ApplicationSet));
     let steps = [
+        (
+            "Check that no Release has one of the new names. If one is listed, run `convert` again, also with the clusters that run it",
+            guards::names_are_free(releases, options).iter().map(|it| command(it)).collect(),
+        ),
         ("Label the Targets, which `connect` has created", labels.collect()),
         (
             "Check that the Releases build, and read the warnings. Let no pipeline apply them yet",
             vec![command(&format!("solar-controller apply {files} --push {push} --dry-run"))],
+        ),
+        (
+            "Check that no application has changed since it was read. If a command fails, pull git, and run `convert` again",
+            guards::nothing_has_changed(all).iter().map(|it| command(it)).collect(),
         ),
         (
             "Stop the parents, and keep them from ever pruning these Namespaces and applications",
@@ -68,7 +81,7 @@ pub(crate) fn write(all: &[Application<'_>], options: &Options) -> String {
             vec![command(&format!("solar-controller apply {files} --push {push} --wait"))],
         ),
         (
-            "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. Keep each Namespace, and each folder that a Release or its overlay names",
+            "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. Keep all other objects, and each folder that a Release or its overlay names",
             edits(all, &staying),
         ),
         (
@@ -177,13 +190,14 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
             .find(|it| is_set(it))
             .map(|it| format!(" in {}", text(it)));
         if !children.is_empty() {
-            let mut edit =
+            let edit =
                 format!("From {}{}, remove {children}", parent.object.title(), path.unwrap_or_default());
-            if parent.kind == Kind::ApplicationSet {
-                edit += ". Set its syncPolicy.preserveResourcesOnDeletion, and remove the finalizers of its template";
-            }
             edits.entry(edit).or_default().insert(&parent.home.name);
         }
+    }
+    for root in all.iter().filter(|it| it.fate.goes() && it.parents.is_empty()) {
+        let edit = format!("From any script or pipeline that applies it, remove {}", root.object.title());
+        edits.entry(edit).or_default().insert(&root.home.name);
     }
     for (waiting, named) in all.iter().zip(order::dependencies(all)).filter(|it| !it.0.fate.goes()) {
         let named = gone(&mut named.iter());

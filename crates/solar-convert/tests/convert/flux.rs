@@ -350,5 +350,5 @@ fn what_is_found_in_a_parent_that_is_left_out_is_printed() {
         "The Kustomization top has created it",
         "Kustomization flux-system/root\n",
     ]);
-    assert!(!outcome.report.contains("Its overlay"));
+    assert!(!outcome.report.contains("Its overlay") && !outcome.report.contains("Add it"));
 }

@@ -48,6 +48,7 @@ fn options() -> Options {
         output: "/repo/fleet".into(),
         namespace: "fleet".to_owned(),
         repositories: vec![Repository { address: URL.to_owned(), folder: "/repo".into() }],
+        all_clusters: true,
         ..Options::default()
     }
 }

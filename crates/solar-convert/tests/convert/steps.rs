@@ -28,7 +28,8 @@ fn a_child_that_stays_on_one_cluster_stays_on_all_and_cannot_be_pruned() {
         "prune=disabled",
         "in root, remove HelmRelease flux-system/db (prod, test)",
     ]);
-    assert!(!outcome.report.contains("remove HelmRelease flux-system/web"));
+    let mut edits = outcome.report.lines().filter(|it| it.contains("remove HelmRelease flux-system/web"));
+    assert!(edits.all(|it| it.ends_with("(lab)")));
 }
 
 #[test]
@@ -162,4 +163,72 @@ fn a_run_after_a_move_needs_another_output() {
     let files = [("fleet/releases/web.yaml", &*first.files["releases/web.yaml"])];
     let why = Outcome::attempt(&options(), &[("prod", cluster(&[moved]))], &files).err().unwrap();
     assert!(why.contains("fleet/releases/web.yaml has moved in already"), "{why}");
+}
+
+#[test]
+fn steps_that_edit_a_parent_need_the_confirmation_that_no_cluster_is_missing() {
+    let mut options = options();
+    options.all_clusters = false;
+    let objects = [helm_release("web", json!({})), kustomization("root", json!({}), &[WEB])];
+    let outcome = Outcome::with(&options, &[("edge", cluster(&objects))], &[ROOT]);
+    outcome.assert_says(&["1 converted", "no steps yet", "only on edge", "--all-clusters"]);
+    assert!(outcome.commands().is_empty() && outcome.files[".steps.txt"].contains("no steps yet"));
+    Outcome::with(&options, &[("edge", cluster(&objects[..1]))], &[])
+        .assert_says(&["pipeline that applies it, remove HelmRelease flux-system/web", "kubectl delete"]);
+}
+
+#[test]
+fn a_set_that_stays_must_preserve_the_objects_before_there_are_steps() {
+    let preserving = json!({ "preserveResourcesOnDeletion": true });
+    let template = json!({ "metadata": { "finalizers": ["resources-finalizer.argocd.argoproj.io"] } });
+    for (spec, has_steps) in [
+        (json!({}), false),
+        (json!({ "syncPolicy": preserving, "template": template }), false),
+        (json!({ "syncPolicy": preserving }), true),
+    ] {
+        let mut objects = vec![object("ApplicationSet", "all", spec)];
+        for (name, source) in [("shop", json!({})), ("stays", json!({ "plugin": {} }))] {
+            let mut child = application(name, source, json!({}));
+            child["metadata"]["ownerReferences"] = json!([{ "kind": "ApplicationSet", "name": "all" }]);
+            objects.push(child);
+        }
+        let outcome = Outcome::of(&[("prod", objects)], &[("shop/a.yaml", CONFIG_MAP)]);
+        assert_eq!(outcome.commands().is_empty(), !has_steps, "{}", outcome.report);
+        assert_eq!(outcome.report.contains("preserveResourcesOnDeletion"), !has_steps);
+    }
+}
+
+#[test]
+fn nothing_is_stopped_before_the_names_are_free_and_the_applications_are_as_they_were_read() {
+    let mut web = helm_release("web", json!({}));
+    web["metadata"]["generation"] = json!(7);
+    web["status"] = json!({ "lastAttemptedRevision": "1.2.3" });
+    Outcome::of(&[("prod", cluster(&[web, helm_release("db", json!({}))]))], &[]).assert_says(&[
+        "kubectl get releases.solar.opendefense.cloud db web -n fleet --ignore-not-found",
+        "kubectl get helmreleases.helm.toolkit.fluxcd.io db web ",
+        "= '<none> <none> 7 1.2.3'\n",
+        "kubectl patch",
+    ]);
+}
+
+#[test]
+fn an_application_stays_if_no_step_can_stop_its_creator() {
+    for (field, key, why) in [
+        ("labels", "kustomize.toolkit.fluxcd.io/name", "The Kustomization apps has created it"),
+        ("annotations", "meta.helm.sh/release-name", "A Helm release creates it"),
+    ] {
+        let mut web = helm_release("web", json!({}));
+        web["metadata"][field][key] = json!("apps");
+        Outcome::of(&[("prod", cluster(&[web]))], &[]).assert_aside("web", why);
+    }
+}
+
+#[test]
+fn a_run_for_the_next_cluster_does_not_replace_the_releases_of_the_first() {
+    let clusters = ["test", "prod"].map(|it| (it, cluster(&[helm_release("web", json!({}))])));
+    let first = Outcome::of(&clusters[..1], &[]);
+    let files = [("fleet/.targets.yaml", &*first.files[".targets.yaml"])];
+    let why = Outcome::attempt(&options(), &clusters[1..], &files).err().unwrap();
+    assert!(why.contains("fleet has Releases for the Target test"), "{why}");
+    Outcome::of(&clusters, &files).assert_says(&["Targets: 2"]);
 }
