@@ -25,6 +25,7 @@ use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, current, keep, write_status};
 use super::references::adopt;
 use super::unreadable;
+use super::watch::barrier;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::messages::profile::ProfileMessage;
 
@@ -166,17 +167,17 @@ impl Reconciler for ProfileBindingsKind {
     /// Takes every step, even after one has failed: a refused Profile must not delay the others.
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         let watched = ctx.app.options.target.watched.as_deref();
+        // The version is read first, because the cache may advance in between.
+        let shown = |namespace: &_| barrier::shown::<ReleaseBinding>(&ctx.app, namespace);
+        ctx.memory().created.catch_up(shown, ctx.app.now());
         let mut steps = profile::decide(&ctx.app.cache.read(), &ctx.key.object, watched);
         let next = if steps.is_empty() { Action::await_change() } else { Action::requeue(CHECK_AGAIN) };
-        ctx.memory().created.skip(&mut steps, ctx.app.now());
+        steps.retain(|step| !ctx.memory().created.repeats(step));
         let mut failed = Ok(());
         let mut refused = Told::new();
         for step in steps {
             let profile = step.profile().clone();
-            let done = perform(&ctx.app, &ctx.key.object, step.clone()).await;
-            if done.is_ok() {
-                ctx.memory().created.note(&step, ctx.app.now());
-            }
+            let done = perform(ctx, step).await;
             // Only refusals are reported. After any other error, the last report stands.
             let cause =
                 done.as_ref().err().and_then(|error| error.refusal().or_else(|| told_before(ctx, &profile)));
@@ -191,7 +192,7 @@ impl Reconciler for ProfileBindingsKind {
     }
 
     fn may_forget(_: &App, _: &ActorKey, memory: &mut BindingsMemory) -> bool {
-        memory.told.is_empty() && memory.created.is_empty()
+        memory.told.is_empty()
     }
 }
 
@@ -229,19 +230,21 @@ fn tell(ctx: &Context<ProfileBindingsKind>, refused: &Told) -> Result<(), Reconc
     Ok(())
 }
 
-async fn perform(app: &App, target: &ObjectName, step: BindingStep) -> Result<(), ReconcileError> {
+async fn perform(ctx: &Context<ProfileBindingsKind>, step: BindingStep) -> Result<(), ReconcileError> {
+    let (app, target) = (&*ctx.app, &ctx.key.object);
     match step {
         BindingStep::Create { profile, name, release } => {
             let mut binding = profile::binding(&profile, name, target, &release);
             let owner = app.cache.read().profiles.get(&profile.name).cloned();
             binding.metadata.labels =
                 owner.and_then(|owner| labels::inherited(&app.options.inherit_labels, &owner.labels));
-            match app.api.create(&binding).await {
+            let created = match app.api.create(&binding).await {
                 Err(ApiError { problem: Problem::AlreadyExists, .. }) => {
                     return Err(ReconcileError::Outdated(target.clone()));
                 }
-                created => created?,
+                created => Meta::of(&created?.metadata),
             };
+            ctx.memory().created.note(created.name, &created.resource_version, app.now());
         }
         BindingStep::Adopt { profile, binding } => {
             let (binding, owner) = ((&binding.name, &*binding.uid), (&profile.name, &*profile.uid));

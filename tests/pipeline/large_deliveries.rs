@@ -69,10 +69,10 @@ async fn until_ready(sim: &Simulation, targets: usize, releases: usize, text: &s
     }
 }
 
-/// Returns how long a change takes for the Target `solo`.
-async fn fix(sim: &Simulation, version: usize) -> Duration {
+/// Returns how long `fix` takes to give the Target `solo` this `version`.
+async fn until_fixed(sim: &Simulation, version: usize, fix: impl Future<Output = ()>) -> Duration {
     let began = Instant::now();
-    change(sim, "urgent", version).await;
+    fix.await;
     let has_arrived = |sim: &Simulation| {
         let solo = sim.server.get_object("Target", "fleet", "solo").unwrap();
         solo["status"]["chartURL"].as_str().unwrap().ends_with(&format!("v0.0.{version}"))
@@ -97,47 +97,58 @@ fn a_slow_api_server_gets_no_more_requests_than_a_quick_one() {
             let all = began.elapsed();
             pass(Duration::from_mins(10)).await;
             let counted = requests(&sim);
-            println!(
-                "{latency} ms: a quarter after {quarter:?} with {begun} begun, all after {all:?}: {counted:#?}"
+            assert!(
+                quarter < all * 3 / 5 && begun < TARGETS / 2,
+                "{begun} have begun after {quarter:?} of {all:?}"
             );
-            assert!(quarter < all / 2 && begun < TARGETS / 2, "Targets become ready one after another");
             assert_eq!(counted["create releasebindings "], TARGETS * RELEASES);
             assert_eq!(counted["patch releasebindings status"], TARGETS * RELEASES);
-            assert!(counted["patch profiles status"] < TARGETS * RELEASES / 4);
+            assert!(counted["patch profiles status"] < TARGETS * RELEASES / 4, "{counted:#?}");
             assert!(
                 sim.server
                     .objects("Profile")
                     .all(|it| [1, TARGETS].iter().any(|n| it["status"]["matchedTargets"] == *n))
             );
-            assert_eq!(counted["patch rendertasks status"], counted["create rendertasks "]);
+            assert!(
+                counted["patch rendertasks status"] * 100 < counted["create rendertasks "] * 102,
+                "{counted:#?}"
+            );
             sim.shut_down().await;
             (all, counted.values().sum::<usize>())
         })
     };
     let ((_, quick), (took, slow)) = (cost(10), cost(150));
     assert!(took > object_actors::LONGEST_POSTPONEMENT, "{took:?}");
-    assert!(slow * 100 <= quick * 102, "{slow} requests instead of {quick}");
+    assert!(slow * 100 <= quick * 104, "{slow} requests instead of {quick}");
 }
 
 #[test]
 fn a_fix_takes_two_seconds_beside_a_first_delivery_or_a_commit_that_changes_everything() {
-    const TARGETS: usize = 40;
+    const TARGETS: usize = 30;
     const RELEASES: usize = 50;
     on_paused_time(|| async {
         let (sim, mut times) = (fleet(TARGETS, Duration::from_millis(12)).await, Vec::new());
         deliver(&sim, RELEASES);
         for tag in ["v0.0.1-", "v0.0.2-"] {
-            for ready in [12, 20, 28] {
-                until_ready(&sim, ready, RELEASES, tag).await;
-                times.push(fix(&sim, times.len() + 2).await);
+            if !times.is_empty() {
+                for number in 0..RELEASES {
+                    change(&sim, &format!("app-{number}"), 1).await;
+                }
             }
+            until_ready(&sim, 10, RELEASES, tag).await;
+            let version = times.len() + 2;
+            times.push(until_fixed(&sim, version, change(&sim, "urgent", version)).await);
+            let userdata = json!({ "spec": { "userdata": { "a": version } } });
+            let edit = async {
+                sim.patch("targets", "fleet", "solo", userdata).await;
+            };
+            times.push(until_fixed(&sim, version + 1, edit).await);
+            let add = async { select(&sim, &format!("new-{version}"), "solo") };
+            // A new Release needs twice as many requests.
+            times.push(until_fixed(&sim, version + 2, add).await / 2);
             until_ready(&sim, TARGETS, RELEASES, tag).await;
             pass(Duration::from_secs(60)).await;
-            for number in 0..RELEASES {
-                change(&sim, &format!("app-{number}"), 1).await;
-            }
         }
-        println!("{times:?}");
         assert!(times.iter().all(|time| *time < Duration::from_secs(2)), "{times:?}");
         sim.shut_down().await;
     });

@@ -429,7 +429,7 @@ impl<R: Reconciler> ObjectActor<R> {
             }
             let is_crowded = self.actors.limiter().is_crowded(&place.flow);
             self.company = if is_crowded { Company::Crowd } else { Company::Alone };
-            self.place = Some(Place { held: place, until: Instant::now(), writes: 0 });
+            self.place = Some(Place { held: place, until: Instant::now(), writes: 0, lulls: 0 });
         }
         let bookkeeping = self.actors.bookkeeping().standing(&self.key);
         if bookkeeping == Standing::HasTurn {
@@ -484,7 +484,7 @@ impl<R: Reconciler> ObjectActor<R> {
             }
             Begun::Running(task) => {
                 self.is_task_running = true;
-                self.renew_place();
+                self.renew_place(0);
                 Self::await_task(ctx, task, move |actor, ctx, ended| {
                     actor.is_task_running = false;
                     actor.guarded(ctx, "the end of a reconcile", |actor, ctx| {
@@ -538,7 +538,7 @@ impl<R: Reconciler> ObjectActor<R> {
         }
         self.place.take_if(|_| !is_unfinished);
         self.actors.postpone_passivation(&self.key);
-        self.renew_place();
+        self.renew_place(0);
         // Lets the next actor start.
         drop(slot);
     }
@@ -643,11 +643,11 @@ impl<R: Reconciler> ObjectActor<R> {
         self.actors.set_timer(&self.key, self.next_timer);
     }
 
-    /// Keeps the place for another second.
-    fn renew_place(&mut self) {
+    /// Keeps the place for another second, after so many `lulls`.
+    fn renew_place(&mut self, lulls: u8) {
         if let Some(place) = &mut self.place {
             place.until = Instant::now() + PLACE_KEPT.min(self.actors.passivate_after());
-            place.writes = self.writes.count();
+            (place.writes, place.lulls) = (self.writes.count(), lulls);
             self.actors.check_idle_at(&self.key, place.until);
         }
     }
@@ -661,13 +661,15 @@ impl<R: Reconciler> ObjectActor<R> {
         }
         let lull = Lull {
             writes: self.writes.count().saturating_sub(place.writes),
-            has_backlog: self.phase == Phase::Queued || self.actors.limiter().has_backlog(&place.held.flow),
+            is_queued: self.phase == Phase::Queued,
+            has_backlog: self.actors.limiter().has_backlog(&place.held.flow),
+            earlier: place.lulls,
         };
-        if lull.is_stuck() {
+        if let Some(lulls) = lull.count() {
+            self.renew_place(lulls);
+        } else {
             self.place = None;
             self.actors.check_idle_at(&self.key, self.stays_until);
-        } else {
-            self.renew_place();
         }
     }
 

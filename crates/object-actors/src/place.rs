@@ -14,6 +14,9 @@ pub(crate) const PLACE_KEPT: Duration = Duration::from_secs(1);
 /// A reconcile with fewer writes in that time waits for something slow, such as a webhook.
 const BRISK_WRITES: u16 = 4;
 
+/// The backlog may have nothing to do with the work, so it only explains this many seconds in a row.
+const LONGEST_LULL: u8 = 10;
+
 /// The place of an actor.
 pub(crate) struct Place {
     pub held: Held,
@@ -21,6 +24,8 @@ pub(crate) struct Place {
     pub until: Instant,
     /// The writes of the current reconcile at the last check.
     pub writes: u16,
+    /// The number of checks since the last sign of progress.
+    pub lulls: u8,
 }
 
 /// What has happened in [`PLACE_KEPT`], in which no reconcile of the actor has begun or ended.
@@ -28,13 +33,21 @@ pub(crate) struct Place {
 pub(crate) struct Lull {
     /// The number of its writes.
     pub writes: u16,
-    /// Whether it waits for a slot, or another actor of its namespace does, whose answer it may need.
+    /// Whether it waits for a slot.
+    pub is_queued: bool,
+    /// Whether another actor of its namespace does, whose answer it may need.
     pub has_backlog: bool,
+    /// See [`Place::lulls`].
+    pub earlier: u8,
 }
 
 impl Lull {
-    pub fn is_stuck(self) -> bool {
-        !self.has_backlog && self.writes < BRISK_WRITES
+    /// Returns the next value of [`Place::lulls`], or `None` if the work is stuck.
+    pub fn count(self) -> Option<u8> {
+        if self.is_queued || self.writes >= BRISK_WRITES {
+            return Some(0);
+        }
+        (self.has_backlog && self.earlier < LONGEST_LULL).then(|| self.earlier + 1)
     }
 }
 
@@ -44,10 +57,15 @@ mod tests {
 
     #[test]
     fn work_is_stuck_if_it_hardly_writes_although_slots_are_free() {
-        for (writes, has_backlog, expected) in
-            [(0, false, true), (3, false, true), (4, false, false), (0, true, false)]
-        {
-            assert_eq!(Lull { writes, has_backlog }.is_stuck(), expected, "{writes} {has_backlog}");
+        for (writes, is_queued, has_backlog, earlier, expected) in [
+            (3, false, false, 0, None),
+            (4, false, false, 10, Some(0)),
+            (0, true, true, 10, Some(0)),
+            (0, false, true, 9, Some(10)),
+            (0, false, true, 10, None),
+        ] {
+            let lull = Lull { writes, is_queued, has_backlog, earlier };
+            assert_eq!(lull.count(), expected, "{lull:?}");
         }
     }
 }

@@ -166,7 +166,7 @@ fn hand_out(ctx: &Context<ReleaseKind>, decision: Option<&Decision>) {
         roster.handed().clone()
     };
     let affected = app.cache.hand_out(name, &handed);
-    let cause = solar_core::triggers::cause_of_work("Release", name, affected.len());
+    let cause = solar_core::triggers::cause_of_work("Release", name, affected.len(), false);
     app.actors.wake_all(affected.iter().map(|key| (key, ReconcileReason::RelatedChange)), cause.as_ref());
 }
 

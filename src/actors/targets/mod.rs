@@ -86,8 +86,8 @@ impl Reconciler for TargetKind {
         published?;
         let next_check = next_check(ctx);
         let action = Action::from([plan.wake_after, next_check, told].into_iter().flatten().min());
-        // The push of the bootstrap chart does not count. A slow registry would hold up the rollout, and the render pool
-        // has a limit of its own.
+        // The push of the bootstrap chart only counts while changes are collected. A slow registry would hold up the rollout,
+        // and the render pool has a limit of its own.
         let is_unfinished = plan.is_preparing || ctx.memory().core.awaits_effect();
         Ok(action.unfinished(is_unfinished).weighing(weight).postponed(plan.has_postponed))
     }

@@ -119,6 +119,12 @@ pub(crate) fn of<K: Namespaced>(app: &App, namespace: Option<&Arc<str>>) -> Resu
     barrier.filter(|it| *it.shown.borrow() != Shown::Unknown).cloned().ok_or(Fallback::IncompleteCache)
 }
 
+/// Returns the `resourceVersion` up to which the cache has all changes of the objects `K` in `namespace`, if that is known.
+pub(crate) fn shown<K: Namespaced>(app: &App, namespace: &Arc<str>) -> Option<u64> {
+    let shown = *of::<K>(app, Some(namespace)).ok()?.shown.borrow();
+    if let Shown::Version(version) = shown { Some(version) } else { None }
+}
+
 /// Waits until the cache has all objects `K` in `namespace`, or in all, that exist now. Returns `false` if that is not known.
 pub async fn pass<K: Namespaced>(app: &App, namespace: Option<&Arc<str>>) -> bool {
     let proof = async {

@@ -325,7 +325,12 @@ impl Stream {
         if affected.is_empty() {
             return;
         }
-        let cause = cause_of_work(kind, &Meta::of(meta).name, affected.len());
+        let name = Meta::of(meta).name;
+        let stands_out = {
+            let cache = self.app.cache.read();
+            R::table(&cache).get(&name).is_some_and(|object| object.stands_out(&cache))
+        };
+        let cause = cause_of_work(kind, &name, affected.len(), stands_out);
         // A consequence of another change begins no trace.
         let span = if parent.is_none() && cause.is_none() {
             Span::none()

@@ -167,7 +167,7 @@ fn heavy_work_is_begun_for_fewer_at_a_time() {
 #[test]
 fn a_fix_does_not_wait_for_each_of_many_large_changes() {
     on_paused_time(|| async {
-        let (bank, keys) = (Bank::open(Options::default()), Vec::from_iter(many("a", "hangs")));
+        let (bank, keys) = (Bank::open(Options::default()), many("a", "hangs").collect::<Vec<_>>());
         for cause in (0..20).map(|number| format!("change {number}").into()) {
             bank.actors.wake_all(keys.iter().map(|key| (key, ReconcileReason::Change)), Some(&cause));
         }

@@ -1,45 +1,38 @@
 //! The ReleaseBindings that an actor has created, and that the watch does not show yet.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::BindingStep;
 use crate::moment::Moment;
+use crate::object::ObjectName;
 
-/// When to check that the watch shows a written binding. It may be deleted before that, and then no event follows.
+/// When to check that the watch shows a written binding. After a restore of the API server, it never does.
 pub const CHECK_AGAIN: Duration = Duration::from_secs(10);
 
-/// When each binding was created, by the uid of its Profile and its name. Without it, the slower the watch is, the more
-/// bindings would be created twice.
+/// The `resourceVersion` of each new binding, and when it was created. Without it, the slower the watch is, the more bindings
+/// would be created twice.
 #[derive(Debug, Default)]
-pub struct CreatedBindings(BTreeMap<(Box<str>, String), Moment>);
+pub struct CreatedBindings(BTreeMap<ObjectName, (u64, Moment)>);
 
 impl CreatedBindings {
-    /// Removes the `steps` that were taken a moment ago, and forgets all other bindings.
-    pub fn skip(&mut self, steps: &mut Vec<BindingStep>, now: Moment) {
-        let mut earlier = std::mem::take(&mut self.0);
-        steps.retain(|step| {
-            let taken = key(step).and_then(|key| earlier.remove_entry(&key));
-            let Some((key, at)) = taken.filter(|(_, at)| now < *at + CHECK_AGAIN) else { return true };
-            self.0.insert(key, at);
-            false
+    /// Notes that `binding` was created in this `version`.
+    pub fn note(&mut self, binding: ObjectName, version: &str, now: Moment) {
+        self.0.extend(version.parse().ok().map(|version| (binding, (version, now))));
+    }
+
+    /// Forgets the bindings that the watch has passed. `shown` returns its version for a namespace, if that is known.
+    pub fn catch_up(&mut self, shown: impl Fn(&Arc<str>) -> Option<u64>, now: Moment) {
+        self.0.retain(|name, (version, at)| {
+            now < *at + CHECK_AGAIN && shown(&name.namespace).is_some_and(|shown| shown < *version)
         });
     }
 
-    /// Notes that `step` has succeeded.
-    pub fn note(&mut self, step: &BindingStep, now: Moment) {
-        self.0.extend(key(step).map(|key| (key, now)));
+    /// Returns whether `step` would create one of them again.
+    pub fn repeats(&self, step: &BindingStep) -> bool {
+        matches!(step, BindingStep::Create { profile, name, .. } if self.0.contains_key(&profile.name.sibling(&**name)))
     }
-
-    /// Returns whether the watch has shown all of them.
-    pub fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-}
-
-fn key(step: &BindingStep) -> Option<(Box<str>, String)> {
-    let BindingStep::Create { profile, name, .. } = step else { return None };
-    Some((profile.uid.clone(), name.clone()))
 }
 
 #[cfg(test)]
@@ -47,32 +40,24 @@ mod tests {
     use kube::api::ObjectMeta;
 
     use super::*;
-    use crate::object::{Meta, ObjectName};
-
-    fn create(uid: &str, name: &str) -> BindingStep {
-        let profile = Meta::of(&ObjectMeta { uid: Some(uid.into()), ..ObjectMeta::default() });
-        BindingStep::Create { profile, name: name.into(), release: ObjectName::new("fleet", "web") }
-    }
+    use crate::object::Meta;
 
     #[test]
-    fn a_binding_is_only_created_again_after_the_watch_has_shown_it_or_after_a_while() {
-        for (was_shown, seconds, (uid, name), is_taken) in [
-            (false, 9, ("1", "web"), false),
-            (false, 10, ("1", "web"), true),
-            (true, 0, ("1", "web"), true),
-            (false, 0, ("2", "web"), true),
-            (false, 0, ("1", "shop"), true),
+    fn a_missing_binding_is_created_again_unless_the_watch_has_yet_to_show_it() {
+        let profile = Meta::of(&ObjectMeta { namespace: Some("fleet".into()), ..ObjectMeta::default() });
+        for (shown, seconds, name, is_skipped) in [
+            (Some(6), 9, "web", true),
+            (Some(6), 10, "web", false),
+            (Some(7), 0, "web", false),
+            (None, 0, "web", false),
+            (Some(6), 0, "shop", false),
         ] {
             let mut created = CreatedBindings::default();
-            created.note(&create("1", "web"), Moment::START);
-            created.skip(&mut Vec::from_iter((!was_shown).then(|| create("1", "web"))), Moment::START);
-            let mut steps = vec![create(uid, name)];
-            created.skip(&mut steps, Moment::START + Duration::from_secs(seconds));
-            assert_eq!(
-                (steps.len() == 1, created.is_empty()),
-                (is_taken, is_taken),
-                "{seconds} {uid} {name}"
-            );
+            created.note(ObjectName::new("fleet", "web"), "7", Moment::START);
+            created.catch_up(|_| shown, Moment::START + Duration::from_secs(seconds));
+            let release = ObjectName::new("fleet", "web");
+            let step = BindingStep::Create { profile: profile.clone(), name: name.into(), release };
+            assert_eq!(created.repeats(&step), is_skipped, "{shown:?} {seconds} {name}");
         }
     }
 }

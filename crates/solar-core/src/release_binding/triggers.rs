@@ -11,11 +11,18 @@ use crate::table::IndexKey;
 use crate::target::{HoldReason, TARGET, wake_for_restore};
 use crate::triggers::{Affected, Triggers, add, has_changed, protect};
 
+/// A Release for so few Targets is no part of a large delivery. The first Targets of one pass for that, too.
+const FEW_TARGETS: usize = 3;
+
 impl Triggers for CachedReleaseBinding {
     const STATUS_OWNER: Option<ActorKind> = Some(RELEASE_BINDING);
 
     fn has_same_status(&self, other: &Self) -> bool {
         self.shared_conditions == other.shared_conditions
+    }
+
+    fn stands_out(&self, cache: &Cache) -> bool {
+        cache.release_bindings.count(&IndexKey::Release(self.release.clone())) <= FEW_TARGETS
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {

@@ -38,6 +38,11 @@ pub trait Triggers: HasTable {
         true
     }
 
+    /// Returns whether the object is unlikely to be one of thousands that arrive together. A change of it then does not wait for those.
+    fn stands_out(&self, _cache: &Cache) -> bool {
+        false
+    }
+
     /// Whether the controller also works without the CRD of this kind, or without the permission to list it.
     const IS_OPTIONAL: bool = false;
 
@@ -114,11 +119,12 @@ const MOST_WOKEN_BY_A_STEP: usize = 32;
 /// Returns the cause of the work that follows a change of an object, which wakes `woken` actors. Causes take turns.
 ///
 /// Objects that many Targets share are causes of their own. Targets and bindings come in thousands, so each kind is one
-/// cause. Changes of the controller's own objects have none: they are steps of work that has begun already. The
-/// exception is a change that wakes a fleet, such as the loss of a shared chart.
-pub fn cause_of_work(kind: &str, name: &ObjectName, woken: usize) -> Option<Arc<str>> {
+/// cause, with a second one for an object that [`stands_out`](Triggers::stands_out). Changes of the controller's own objects have
+/// none: they are steps of work that has begun already. The exception is a change that wakes a fleet, such as the loss of a shared chart.
+pub fn cause_of_work(kind: &str, name: &ObjectName, woken: usize, stands_out: bool) -> Option<Arc<str>> {
     match kind {
         "RenderTask" | "RenderArtifact" | "RenderBinding" if woken <= MOST_WOKEN_BY_A_STEP => None,
+        _ if stands_out => Some(format!("single {kind}").into()),
         "Target" | "TargetReport" | "ReleaseBinding" | "RegistryBinding" => Some(kind.into()),
         _ => Some(format!("{kind} {name}").into()),
     }
@@ -139,10 +145,12 @@ mod tests {
             ("RenderArtifact", 33, Some("RenderArtifact edge/x")),
         ] {
             assert_eq!(
-                cause_of_work(kind, &ObjectName::new("edge", "x"), woken).as_deref(),
+                cause_of_work(kind, &ObjectName::new("edge", "x"), woken, false).as_deref(),
                 cause,
                 "{kind} {woken}"
             );
         }
+        let edit = cause_of_work("Target", &ObjectName::new("edge", "x"), 1, true);
+        assert_eq!(edit.as_deref(), Some("single Target"));
     }
 }

@@ -28,6 +28,10 @@ impl Triggers for CachedTarget {
         self.status == other.status
     }
 
+    fn stands_out(&self, _: &Cache) -> bool {
+        self.meta.generation > 1
+    }
+
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let Some(name) = old.or(new).map(|target| target.meta.name.clone()) else { return };
