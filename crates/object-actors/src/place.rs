@@ -44,7 +44,9 @@ pub(crate) struct Lull {
 impl Lull {
     /// Returns the next value of [`Place::lulls`], or `None` if the work is stuck.
     pub fn count(self) -> Option<u8> {
-        if self.is_queued || self.writes >= BRISK_WRITES {
+        // If the servers are so busy that actors wait for slots, every write is slow.
+        let enough = if self.has_backlog { 1 } else { BRISK_WRITES };
+        if self.is_queued || self.writes >= enough {
             return Some(0);
         }
         (self.has_backlog && self.earlier < LONGEST_LULL).then(|| self.earlier + 1)
@@ -61,6 +63,7 @@ mod tests {
             (3, false, false, 0, None),
             (4, false, false, 10, Some(0)),
             (0, true, true, 10, Some(0)),
+            (1, false, true, 10, Some(0)),
             (0, false, true, 9, Some(10)),
             (0, false, true, 10, None),
         ] {
