@@ -99,7 +99,11 @@ pub fn run(args: &ConvertArgs) -> Result<(), String> {
         accepted: args.accepted.iter().cloned().collect(),
         all_clusters: args.all_clusters,
     };
-    let conversion = solar_convert::convert(&read(args)?, &options, &Local)?;
+    let mut clusters = read(args)?;
+    for cluster in &mut clusters {
+        cluster.kubeconfig.clone_from(&args.kubeconfig);
+    }
+    let conversion = solar_convert::convert(&clusters, &options, &Local)?;
     let (old, releases) =
         (left_over(&args.output, &args.output, &conversion.files), args.output.join("releases"));
     let applied: Vec<_> =

@@ -19,7 +19,7 @@ fn saved(name: &str, replicas: u32) -> String {
 }
 
 /// Returns the exit code, and all that the program has printed.
-fn run(folder: &Path, line: &str) -> (Option<i32>, String) {
+pub fn run(folder: &Path, line: &str) -> (Option<i32>, String) {
     let output = program().current_dir(folder).args(line.split(' ')).output().unwrap();
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
@@ -112,8 +112,12 @@ fn applications_are_read_from_a_context_unless_the_permission_is_missing() {
     let list =
         json!({ "apiVersion": "v1", "kind": "List", "items": (0..201).map(application).collect::<Value>() });
     let folder = folder_with(&[("crd.yaml", &crd), ("list.json", &list.to_string())]);
-    for line in ["create -f crd.yaml", "wait --for=condition=Established -f crd.yaml", "create -f list.json"]
-    {
+    for line in [
+        "create -f crd.yaml",
+        "wait --for=jsonpath={.status.acceptedNames.kind}=Application -f crd.yaml",
+        "wait --for=condition=Established -f crd.yaml",
+        "create -f list.json",
+    ] {
         let mut command = std::process::Command::new(&kubectl);
         command.current_dir(&folder).env("HOME", folder.path()).env("KUBECONFIG", cluster.kubeconfig(ADMIN));
         let output = command.args(line.split(' ')).output().unwrap();
@@ -130,79 +134,4 @@ fn applications_are_read_from_a_context_unless_the_permission_is_missing() {
     assert!(!folder.path().join("fleet").exists());
     let (code, said) = convert(ADMIN);
     assert!(code == Some(0) && said.contains("Applications: 201 converted"), "{said}");
-}
-
-#[test]
-fn the_steps_for_argo_cd_wait_until_the_parent_has_dropped_its_child_and_refuse_a_second_run() {
-    let Some(kubectl) = test_bed::tool("kubectl") else { return };
-    let Some(cluster) = Cluster::builder().start() else { return };
-    let crd = test_bed::optional_tool("application-crd.yaml").expect("`make tools` provides it");
-    let automated = json!({ "prune": true, "selfHeal": true });
-    let application = |name: &str, status: Value| {
-        let spec = json!({
-            "source": { "repoURL": "registry.example.com/charts", "chart": name, "targetRevision": "1.0.0" },
-            "project": "default", "destination": { "name": "in-cluster" }, "syncPolicy": { "automated": automated },
-        });
-        let metadata = json!({ "name": name, "namespace": "default", "finalizers": ["example.com/cascade"] });
-        json!({ "apiVersion": "argoproj.io/v1alpha1", "kind": "Application", "metadata": metadata, "spec": spec, "status": status })
-    };
-    let child =
-        json!({ "group": "argoproj.io", "kind": "Application", "namespace": "default", "name": "web" });
-    let operation = json!({ "operation": {}, "phase": "Succeeded", "startedAt": "2025-01-01T00:00:00Z" });
-    let folder = folder_with(&[
-        ("crd.yaml", &fs::read_to_string(crd).unwrap()),
-        ("root.json", &application("root", json!({ "resources": [child] })).to_string()),
-        ("web.json", &application("web", json!({ "operationState": operation })).to_string()),
-    ]);
-    let kubeconfig = cluster.kubeconfig(ADMIN);
-    let path = format!("{}:{}", kubectl.parent().unwrap().display(), std::env::var("PATH").unwrap());
-    let shell = |line: &str| {
-        let mut command = std::process::Command::new("sh");
-        command
-            .current_dir(&folder)
-            .env("HOME", folder.path())
-            .env("KUBECONFIG", &kubeconfig)
-            .env("PATH", &path);
-        // One attempt, without the pause after it.
-        command.args(["-c", &line.replace("seq 60", "seq 1").replace("sleep 5", ":")]).output().unwrap()
-    };
-    let succeed = |line: &str| {
-        let output = shell(line);
-        assert!(output.status.success(), "{line}: {output:?}");
-        String::from_utf8(output.stdout).unwrap()
-    };
-    succeed("kubectl create -f crd.yaml && kubectl wait --for=condition=Established -f crd.yaml");
-    succeed("kubectl create -f root.json -f web.json");
-    let context = succeed("kubectl config current-context");
-    let convert = format!(
-        "convert -o fleet --all-clusters --kubeconfig {} --context {}",
-        kubeconfig.display(),
-        context.trim()
-    );
-    let report = run(folder.path(), &convert).1;
-    let commands: Vec<_> = report.lines().filter_map(|it| it.strip_prefix("  $ ")).collect();
-    let [unchanged, stops @ .., _apply, resume, delete] = &commands[3..] else { panic!("{report}") };
-    succeed(unchanged);
-    let synced = json!({ "status": { "operationState": { "startedAt": "2025-01-02T00:00:00Z" } } });
-    succeed(&format!("kubectl patch applications web --type merge -p '{synced}'"));
-    assert!(!shell(unchanged).status.success());
-    for command in stops {
-        succeed(command);
-        let (code, said) = run(folder.path(), &convert);
-        assert!(code == Some(1) && said.contains("finish the steps in .steps.txt"), "{said}");
-    }
-    for command in [resume, delete] {
-        let output = shell(command);
-        assert!(
-            !output.status.success() && output.stdout == b"default_web_argoproj.io_Application\n",
-            "{output:?}"
-        );
-    }
-    let dropped = json!([{ "op": "add", "path": "/status/resources/0/requiresPruning", "value": true }]);
-    succeed(&format!("kubectl patch applications root --type json -p '{dropped}'"));
-    succeed(&format!("{resume} && {delete}"));
-    let left: Value = serde_json::from_str(&succeed("kubectl get applications -o json")).unwrap();
-    let [root] = &left["items"].as_array().unwrap()[..] else { panic!("{left}") };
-    assert_eq!(root["spec"]["syncPolicy"]["automated"], automated);
-    assert_eq!(root["metadata"]["annotations"], Value::Null);
 }

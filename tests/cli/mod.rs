@@ -4,6 +4,7 @@ mod browser;
 mod chat;
 mod connections;
 mod convert;
+mod convert_steps;
 mod data_dir;
 mod debug;
 mod fleet;

@@ -48,7 +48,7 @@ parts_of() { # module
     registry) echo helm registry ;;
     flux) echo source-controller source-controller-crds kustomize-controller kustomize-controller-crds sops age-keygen ;;
     crds) echo helm-controller-crds ;;
-    argo-cd) echo application-crd.yaml ;;
+    argo-cd) echo application-crd.yaml applicationset-crd.yaml ;;
     crane | oauth2-proxy | kustomize) echo "$1" ;;
     esac
 }
@@ -110,7 +110,7 @@ make_part() { # part target
         source=$(source_of "github.com/fluxcd/${1%-crds}")
         mkdir "$2" && cp "$source"/config/crd/bases/*.yaml "$2" && chmod -R u+w "$2"
         ;;
-    application-crd.yaml)
+    application-crd.yaml | applicationset-crd.yaml)
         local source
         source=$(source_of github.com/argoproj/argo-cd/v3)
         install -m 644 "$source/manifests/crds/$1" "$2"

@@ -75,8 +75,6 @@ pub(crate) struct Fetched<'a> {
     pub object: &'a Object,
     /// The path of the field that ends with the commit.
     pub field: &'static str,
-    /// What that field has before the commit.
-    pub prefix: String,
     /// The commit that it has now, or empty.
     pub commit: String,
     /// The checkout.

@@ -98,7 +98,6 @@ fn root(application: &mut Application<'_>, checkouts: &Checkouts<'_>, at: usize)
         application.fetched = Some(Fetched {
             object,
             field: ".status.sync.revision",
-            prefix: String::new(),
             commit: running.to_owned(),
             root: root.clone(),
         });

@@ -117,6 +117,11 @@ pub(crate) fn ancestors(all: &[Application<'_>], at: usize) -> BTreeSet<usize> {
     reach(at, |it| all[it].parents.iter().copied().collect())
 }
 
+/// Returns the children of `parent` whose old objects are deleted.
+pub(crate) fn going_children(all: &[Application<'_>], parent: usize) -> BTreeSet<usize> {
+    all[parent].children.iter().copied().filter(|it| all[*it].fate.goes()).collect()
+}
+
 /// Returns all that `next` leads to from `start`, without `start`.
 pub(crate) fn reach(start: usize, next: impl Fn(usize) -> Vec<usize>) -> BTreeSet<usize> {
     let (mut found, mut open) = (BTreeSet::new(), vec![start]);

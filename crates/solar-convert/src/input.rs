@@ -72,6 +72,8 @@ impl Object {
 pub struct Cluster {
     /// The context of kubectl that reaches it.
     pub(crate) name: String,
+    /// The file with that context, unless kubectl finds it by itself.
+    pub kubeconfig: Option<std::path::PathBuf>,
     /// By kind, namespace and name.
     objects: BTreeMap<[String; 3], Object>,
 }
@@ -79,7 +81,7 @@ pub struct Cluster {
 impl Cluster {
     /// Returns a cluster without objects. `name` is its context of kubectl.
     pub fn new(name: &str) -> Self {
-        Self { name: name.to_owned(), objects: BTreeMap::new() }
+        Self { name: name.to_owned(), kubeconfig: None, objects: BTreeMap::new() }
     }
 
     /// Adds the saved output of `kubectl get -o yaml` or `-o json`, or a stream of manifests.

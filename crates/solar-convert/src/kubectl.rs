@@ -1,16 +1,19 @@
 //! Builds the commands of kubectl that the steps print.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
 use crate::application::{Application, Kind};
 use crate::family::ancestors;
-use crate::input::Object;
+use crate::input::{Cluster, Object};
 use crate::progress::STOPPED;
 
 /// kustomize-controller undoes the edits of kubectl, except those of this manager.
 const MANAGER: &str = "--field-manager=flux-client-side-apply";
+
+/// Unless an Application has this annotation, Argo CD restores the finalizers that run its delete hooks.
+pub(crate) const SKIP_RECONCILE: &str = "argocd.argoproj.io/skip-reconcile";
 
 /// Returns `text` as one word of a command.
 pub(crate) fn word(text: &str) -> String {
@@ -20,10 +23,44 @@ pub(crate) fn word(text: &str) -> String {
 }
 
 /// Returns the arguments for `objects`, which share the kind and the namespace.
-pub(crate) fn arguments(context: &str, objects: &[&Object]) -> String {
+pub(crate) fn arguments(cluster: &Cluster, objects: &[&Object]) -> String {
     let names: Vec<_> = objects.iter().map(|it| word(&it.name)).collect();
-    let (resource, namespace) = (objects[0].resource(), word(&objects[0].namespace));
-    format!("{resource} {} -n {namespace} --context {}", names.join(" "), word(context))
+    format!("{} {} {}", objects[0].resource(), names.join(" "), place(cluster, &objects[0].namespace))
+}
+
+/// Returns the flags for a namespace of `cluster`.
+pub(crate) fn place(cluster: &Cluster, namespace: &str) -> String {
+    format!("-n {} --context {}", word(namespace), context(cluster))
+}
+
+/// Returns the value of the flag for the context of `cluster`, followed by the flag for its kubeconfig.
+pub(crate) fn context(cluster: &Cluster) -> String {
+    let file = cluster.kubeconfig.as_ref().map(|it| format!(" --kubeconfig {}", word(&it.to_string_lossy())));
+    word(&cluster.name) + &file.unwrap_or_default()
+}
+
+pub(crate) fn get(arguments: &str, template: &str) -> String {
+    format!("kubectl get {arguments} -o go-template={}", word(template))
+}
+
+/// Returns a command that repeats `test` until it succeeds, and fails with `complaint` after so many `minutes`. In between
+/// it runs the commands `meanwhile`, which may fail.
+pub(crate) fn until(test: &str, minutes: u32, complaint: &str, meanwhile: &[String]) -> String {
+    let meanwhile: String = meanwhile.iter().flat_map(|it| [it.as_str(), " >/dev/null 2>&1; "]).collect();
+    let (tries, complaint) = (minutes * 12, word(complaint));
+    format!(
+        "(for try in $(seq {tries}); do {test} && exit 0; {meanwhile}sleep 5; done; echo {complaint} >&2; exit 1)"
+    )
+}
+
+/// Returns the command that prints `application/NAME` for each Application that the ApplicationSet `set` owns.
+pub(crate) fn owned_by(set: &Application<'_>) -> String {
+    let template = [
+        "{{range .items}}{{$name := .metadata.name}}{{range .metadata.ownerReferences}}{{if eq .name ",
+        &json!(set.object.name).to_string(),
+        "}}application/{{println $name}}{{end}}{{end}}{{end}}",
+    ];
+    get(&format!("applications.argoproj.io {}", place(set.home, &set.object.namespace)), &template.concat())
 }
 
 pub(crate) fn patch(arguments: &str, content: &Value) -> String {
@@ -40,21 +77,41 @@ pub(crate) struct Batch {
     goes: bool,
     pub members: Vec<usize>,
     pub arguments: String,
+    place: String,
 }
 
 impl Batch {
     /// Returns the command after which the members apply nothing. Deleting a member that moves then deletes nothing else.
     pub fn stop(&self) -> String {
+        patch(&self.arguments, &self.stopping())
+    }
+
+    /// Returns the command that deletes the members, and nothing else. It stops them again, in case a parent has resumed
+    /// them. Some may be gone: an ApplicationSet deletes what leaves it, and the user may repeat the command.
+    pub fn delete(&self) -> String {
+        let (arguments, stop) = (&self.arguments, patch(&self.place, &self.stopping()));
+        let cascade = if self.kind == Kind::ApplicationSet { " --cascade=orphan" } else { "" };
+        format!(
+            "left=$(kubectl get {arguments} --ignore-not-found -o name) && echo \"$left\" | xargs -r {stop} && \
+             kubectl delete {arguments} --ignore-not-found{cascade}"
+        )
+    }
+
+    fn stopping(&self) -> Value {
         let mut content = json!({ "metadata": { "annotations": { STOPPED: "true" } } });
         match self.kind {
             Kind::HelmRelease | Kind::Kustomization => content["spec"] = json!({ "suspend": true }),
             Kind::Application => content["spec"] = json!({ "syncPolicy": { "automated": null } }),
             Kind::ApplicationSet => content = json!({}),
         }
-        if self.kind == Kind::ApplicationSet || self.kind == Kind::Application && self.goes {
+        let is_going_application = self.kind == Kind::Application && self.goes;
+        if is_going_application {
+            content["metadata"]["annotations"][SKIP_RECONCILE] = json!("true");
+        }
+        if self.kind == Kind::ApplicationSet || is_going_application {
             content["metadata"]["finalizers"] = Value::Null;
         }
-        patch(&self.arguments, &content)
+        content
     }
 }
 
@@ -63,44 +120,20 @@ pub(crate) fn batches(all: &[Application<'_>], chosen: impl IntoIterator<Item = 
     let mut batches = BTreeMap::<_, Vec<_>>::new();
     for at in chosen {
         let it = &all[at];
-        let key = (&it.home.name, ancestors(all, at).len(), it.kind, &it.object.namespace, it.fate.goes());
+        let key = (ancestors(all, at).len(), &it.home.name, it.kind, &it.object.namespace, it.fate.goes());
         batches.entry(key).or_default().push(at);
     }
     let mut found = Vec::new();
-    for ((context, _, kind, _, goes), members) in batches {
+    for ((.., kind, namespace, goes), members) in batches {
+        let cluster = all[members[0]].home;
         let objects: Vec<_> = members.iter().map(|it| all[*it].object).collect();
-        found.push(Batch { kind, goes, members, arguments: arguments(context, &objects) });
+        found.push(Batch {
+            kind,
+            goes,
+            members,
+            arguments: arguments(cluster, &objects),
+            place: place(cluster, namespace),
+        });
     }
     found
-}
-
-/// Returns a command that waits until `parent` no longer creates any of `children`, and fails after five minutes.
-/// While it waits, it prints the remaining children, and repeats the commands `meanwhile`, which may fail.
-pub(crate) fn until_dropped(
-    all: &[Application<'_>],
-    parent: usize,
-    children: &BTreeSet<usize>,
-    meanwhile: &[String],
-) -> String {
-    let parent = &all[parent];
-    let template = match parent.kind {
-        Kind::HelmRelease | Kind::Kustomization => {
-            "{{range .status.inventory.entries}}{{println .id}}{{end}}"
-        }
-        Kind::Application | Kind::ApplicationSet => {
-            "{{range .status.resources}}{{if not .requiresPruning}}{{.namespace}}_{{.name}}_{{.group}}_{{.kind}}\
-             {{println}}{{end}}{{end}}"
-        }
-    };
-    let pattern = |at: &usize| {
-        let Object { namespace, name, group, kind, .. } = all[*at].object;
-        format!("-e {}", word(&format!("{namespace}_{name}_{group}_{kind}")))
-    };
-    let patterns = children.iter().map(pattern).collect::<Vec<_>>().join(" ");
-    let (own, template) = (arguments(&parent.home.name, &[parent.object]), word(template));
-    let meanwhile: String = meanwhile.iter().flat_map(|it| [it.as_str(), " >/dev/null 2>&1; "]).collect();
-    format!(
-        "(for try in $(seq 60); do ids=$(kubectl get {own} -o go-template={template}) || exit; \
-         echo \"$ids\" | grep -Fx {patterns} || exit 0; {meanwhile}sleep 5; done; exit 1)"
-    )
 }

@@ -8,11 +8,12 @@
 //! | translate each object | `fields`, `sources`, `helm_release`, `kustomization`, `argo`, `parameters`, `overlay` |
 //! | decide what moves | `family`, `unread`, `names`, `order` |
 //! | merge the clusters | `releases`, `values`, `registries` |
-//! | print | `output`, `report`, `guards`, `steps`, `kubectl` |
+//! | print | `output`, `report`, `guards`, `steps`, `protection`, `dropped`, `kubectl` |
 
 mod application;
 mod argo;
 mod checkout;
+mod dropped;
 mod family;
 pub mod fields;
 mod guards;
@@ -27,6 +28,7 @@ mod output;
 mod overlay;
 mod parameters;
 mod progress;
+mod protection;
 mod registries;
 mod releases;
 mod report;
@@ -128,8 +130,10 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
     let aside: Vec<_> = applications.iter().filter(|it| it.fate == Fate::SetAside).collect();
     let (mut files, names) = releases::files(&moving, &aside, options);
     files.extend(registries::files(&moving, options));
-    let (mut report, steps) =
-        (report::write(&applications, names.len(), options), steps::write(&applications, &names, options));
+    let (mut report, steps) = (
+        report::write(&applications, names.len(), options),
+        steps::write(&applications, &names, &files, options),
+    );
     if !steps.is_empty() {
         let copy = output::one_line(&checkouts.show(&options.output.join(output::STEPS)));
         report.extend([

@@ -65,6 +65,9 @@ pub(crate) fn set_content(
             "A Release cannot decrypt {file}, because it is a patch, in `envs`, or for a ConfigMap. Encrypt a whole Secret instead"
         ));
     }
+    if scan.has(Sign::InflatesCharts) {
+        application.set_aside("Its kustomization has helmCharts. Give each chart a Release of its own");
+    }
     let is_plain = scan.kustomization.is_null();
     if !is_set(&fields) && components.is_empty() && !scan.has(Sign::OtherFiles) {
         application.content = Some(Content::Manifests(folder.to_owned()));

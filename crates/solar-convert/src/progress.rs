@@ -5,7 +5,7 @@ use solar_build::input::documents;
 use crate::application::{Application, Kind};
 use crate::checkout::relative;
 use crate::input::{Cluster, Object};
-use crate::kubectl::arguments;
+use crate::kubectl::{SKIP_RECONCILE, arguments};
 use crate::output::{STEPS, TARGETS, is_own, one_line};
 use crate::{Disk, Options, argo, slug};
 
@@ -15,13 +15,14 @@ pub(crate) const STOPPED: &str = "convert.solar.opendefense.cloud/stopped";
 /// Fails during a move, when the objects no longer show how they ran.
 /// Also fails after a move into the same output, whose Registries and bindings a new result would drop.
 pub(crate) fn check(clusters: &[&Cluster], options: &Options, disk: &dyn Disk) -> Result<(), String> {
-    let objects = || clusters.iter().flat_map(|cluster| cluster.objects().map(move |it| (&cluster.name, it)));
-    if let Some((context, object)) = objects().find(|it| is_stopped(it.1)) {
+    let objects = || clusters.iter().flat_map(|cluster| cluster.objects().map(move |it| (cluster, it)));
+    if let Some((cluster, object)) = objects().find(|it| is_stopped(it.1)) {
         return Err(one_line(&format!(
-            "the steps of an earlier run have stopped {} on {context}, so nothing is written: finish the steps in {STEPS} \
-             of that run's output. If you have taken them back, run `kubectl annotate {} {STOPPED}-`",
+            "the steps of an earlier run have stopped {} on {}, so nothing is written: finish the steps in {STEPS} \
+             of that run's output. If you have taken them back, run `kubectl annotate {} {STOPPED}- {SKIP_RECONCILE}-`",
             object.title(),
-            arguments(context, &[object])
+            cluster.name,
+            arguments(cluster, &[object])
         )));
     }
     for name in objects().filter_map(|it| it.1.release()) {
@@ -59,7 +60,9 @@ pub(crate) fn check_output(
 fn is_stopped(object: &Object) -> bool {
     object.metadata["annotations"][STOPPED].is_string()
         && match Kind::of(&object.group, &object.kind) {
-            Some(Kind::Application) => argo::automated(&object.spec).is_none(),
+            Some(Kind::Application) => {
+                argo::automated(&object.spec).is_none() || object.has_key(SKIP_RECONCILE)
+            }
             _ => object.spec["suspend"] == true,
         }
 }

@@ -10,6 +10,8 @@ use crate::output::{File, TARGETS, manifest};
 use crate::releases::selector;
 use crate::{LABEL, Options, names, sources};
 
+pub(crate) const FILE: &str = "registries.yaml";
+
 pub(crate) fn files(moving: &[&Application<'_>], options: &Options) -> Vec<File> {
     let own = options.push.as_deref().map(sources::registry).unwrap_or_default();
     let mut hosts = BTreeMap::<_, (Value, BTreeSet<&String>)>::new();
@@ -38,11 +40,13 @@ pub(crate) fn files(moving: &[&Application<'_>], options: &Options) -> Vec<File>
         documents.push(manifest("Registry", &name, options, spec));
         if !targets.is_empty() {
             let binding = json!({ "registryRef": { "name": name }, "targetSelector": selector(targets) });
+            // A later run for other Targets must not replace it.
+            let name = format!("{name}-{}", &names::digest(&binding.to_string())[..6]);
             documents.push(manifest("RegistryBinding", &name, options, binding));
         }
     }
     if !documents.is_empty() {
-        files.push(File::new("registries.yaml".into(), &Vec::from_iter(comments), &documents));
+        files.push(File::new(FILE.into(), &Vec::from_iter(comments), &documents));
     }
     files.extend((!moving.is_empty()).then(|| targets(moving, options)));
     files

@@ -64,6 +64,8 @@ pub(crate) enum Sign {
     /// `build` would read other files of this plain folder than the old tool.
     OtherFiles,
     SourceIgnore,
+    /// A kustomization renders charts, which `build` refuses.
+    InflatesCharts,
     /// An object has `generateName` instead of a name.
     Nameless,
     /// A chart has a folder from which Helm takes objects.
@@ -209,6 +211,9 @@ impl Walk<'_> {
         }
         self.look_for_annotations(&content);
         self.sign_if(content.contains("${"), Sign::LooseVariable);
+        let inflates =
+            ["helmCharts", "helmChartInflationGenerator"].iter().any(|it| !items(&own[it]).is_empty());
+        self.sign_if(inflates, Sign::InflatesCharts);
         for (field, kind) in [("configMapGenerator", "ConfigMap"), ("secretGenerator", "Secret")] {
             for generator in items(&own[field]) {
                 self.entries.push(Entry::new(["", kind, "", ""]));

@@ -83,11 +83,9 @@ pub(crate) fn root(
     let commit = fetched.rsplit([':', '/']).next().unwrap_or_default();
     let root = checkouts.root(application, &url, revision(source), commit)?;
     if !commit.is_empty() {
-        let prefix = fetched[..fetched.len() - commit.len()].to_owned();
         application.fetched = Some(Fetched {
             object: source,
             field: ".status.artifact.revision",
-            prefix,
             commit: commit.to_owned(),
             root: root.clone(),
         });

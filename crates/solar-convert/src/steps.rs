@@ -1,7 +1,7 @@
 //! Prints the commands that hand the applications over.
 //!
 //! No parent may prune an application, and an old object is only deleted once no parent would create it again.
-//! So a late, incomplete or excessive edit in git uninstalls nothing on the given clusters.
+//! So a late, incomplete or excessive edit in git uninstalls no application on the given clusters, and loses no data.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +9,13 @@ use serde_json::json;
 
 use crate::application::{Application, Fate, Kind};
 use crate::checkout::relative;
-use crate::family::{ancestors, reach};
+use crate::dropped::until_dropped;
+use crate::family::{ancestors, going_children, reach};
 use crate::json::{is_set, text};
-use crate::kubectl::{Batch, annotate, arguments, batches, patch, until_dropped, word};
-use crate::output::one_line;
+use crate::kubectl::{Batch, annotate, arguments, batches, patch, until, word};
+use crate::output::{File, one_line};
 use crate::progress::STOPPED;
-use crate::{LABEL, Options, argo, guards, order, slug};
+use crate::{LABEL, Options, argo, guards, order, protection, slug};
 
 fn command(line: &str) -> String {
     format!("  $ {}", one_line(line))
@@ -25,7 +26,12 @@ fn advice(line: &str) -> String {
 }
 
 /// Returns the steps, or what they need first, or an empty text if nothing moves. `releases` are the new names.
-pub(crate) fn write(all: &[Application<'_>], releases: &[String], options: &Options) -> String {
+pub(crate) fn write(
+    all: &[Application<'_>],
+    releases: &[String],
+    files: &[File],
+    options: &Options,
+) -> String {
     let going: BTreeSet<_> = (0..all.len()).filter(|it| all[*it].fate.goes()).collect();
     if going.is_empty() {
         return String::new();
@@ -39,7 +45,7 @@ pub(crate) fn write(all: &[Application<'_>], releases: &[String], options: &Opti
     let mut staying: Vec<_> = above.difference(&going).copied().collect();
     staying.sort_by_key(|it| ancestors(all, *it).len());
     let namespace = word(&options.namespace);
-    let files = format!("-R -f {} -n {namespace}", word(&relative(&options.directory, &options.output)));
+    let folder = format!("-R -f {} -n {namespace}", word(&relative(&options.directory, &options.output)));
     let push = word(options.push.as_deref().unwrap_or("oci://REGISTRY/PATH"));
     let targets: BTreeSet<_> = all.iter().filter(|it| it.fate == Fate::Moves).map(|it| &it.target).collect();
     let labels = targets.iter().map(|it| {
@@ -54,21 +60,25 @@ pub(crate) fn write(all: &[Application<'_>], releases: &[String], options: &Opti
             "Check that no Release has one of the new names. If one is listed, run `convert` again, also with the clusters that run it",
             guards::names_are_free(releases, options).iter().map(|it| command(it)).collect(),
         ),
+        (
+            "Check that no Registry or RegistryBinding has one of the new names. Remove each listed one from the file, and delete the file if it is empty then",
+            guards::registries_are_free(files, options).iter().map(|it| command(it)).collect(),
+        ),
         ("Label the Targets, which `connect` has created", labels.collect()),
         (
             "Check that the Releases build, and read the warnings. Let no pipeline apply them yet",
-            vec![command(&format!("solar-controller apply {files} --push {push} --dry-run"))],
+            vec![command(&format!("solar-controller apply {folder} --push {push} --dry-run"))],
         ),
         (
             "Check that no application has changed since it was read. If a command fails, pull git, and run `convert` again",
             guards::nothing_has_changed(all).iter().map(|it| command(it)).collect(),
         ),
         (
-            "Stop the parents, and keep them from ever pruning these Namespaces and applications",
+            "Stop the parents, and keep them from ever pruning these applications and objects with data",
             [
                 stopping(above.iter().copied().collect()),
-                staying.iter().filter_map(|it| protect_namespaces(&all[*it])).collect(),
-                protect_children(all, &above),
+                staying.iter().flat_map(|it| protection::of_data(all, *it)).map(|it| command(&it)).collect(),
+                protection::of_children(all, &above).iter().map(|it| command(it)).collect(),
             ]
             .concat(),
         ),
@@ -78,10 +88,10 @@ pub(crate) fn write(all: &[Application<'_>], releases: &[String], options: &Opti
         ),
         (
             "Let the Releases take over",
-            vec![command(&format!("solar-controller apply {files} --push {push} --wait"))],
+            vec![command(&format!("solar-controller apply {folder} --push {push} --wait"))],
         ),
         (
-            "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. Keep all other objects, and each folder that a Release or its overlay names",
+            "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. Keep all other objects, and each folder that a parent, a Release or an overlay names, if need be with a .gitkeep",
             edits(all, &staying),
         ),
         (
@@ -89,8 +99,8 @@ pub(crate) fn write(all: &[Application<'_>], releases: &[String], options: &Opti
             staying.iter().flat_map(|it| resume(all, *it, &above, options)).collect(),
         ),
         (
-            "Delete the old objects, which deletes nothing else. If a command lists some and fails, a parent still creates them: complete the edit, and repeat it",
-            deleted.iter().flat_map(|it| delete(all, it)).collect(),
+            "Delete the old objects, which deletes nothing else. If a command fails, correct the edit or the parent that it names, and repeat it",
+            deleted.iter().map(|it| delete(all, it)).collect(),
         ),
     ];
     let mut text = "Take these steps in order, and stop if a command fails.\n".to_owned();
@@ -108,69 +118,12 @@ fn stop(all: &[Application<'_>], batch: &Batch, above: &BTreeSet<usize>) -> Stri
     let arguments = &batch.arguments;
     let mut parts = vec![
         format!("(set -C; kubectl get {arguments} -o yaml > {}.saved)", slug(arguments, 63)),
-        orphan(batch),
+        batch.delete(),
     ];
     let children = batch.members.iter().flat_map(|it| &all[*it].children).copied();
     let stopped = children.filter(|it| all[*it].fate.goes() || above.contains(it));
     parts.extend(batches(all, stopped).iter().map(Batch::stop));
     command(&parts.join(" && "))
-}
-
-/// Returns the command that deletes ApplicationSets without their Applications.
-fn orphan(sets: &Batch) -> String {
-    format!("{} && kubectl delete {} --cascade=orphan", sets.stop(), sets.arguments)
-}
-
-/// Returns the annotation that keeps a parent of `kind` from pruning an object. An ApplicationSet has none.
-fn protection(kind: Kind) -> Option<&'static str> {
-    match kind {
-        Kind::Kustomization => Some("kustomize.toolkit.fluxcd.io/prune=disabled"),
-        Kind::Application => Some("argocd.argoproj.io/sync-options=Prune=false,Delete=false"),
-        Kind::HelmRelease => Some("helm.sh/resource-policy=keep"),
-        Kind::ApplicationSet => None,
-    }
-}
-
-/// Returns the line that keeps `parent` from pruning a Namespace, which often leaves git with its application.
-fn protect_namespaces(parent: &Application<'_>) -> Option<String> {
-    let annotation = protection(parent.kind)?;
-    let found = parent.entries.iter().filter(|it| it.kind == "Namespace" && it.group.is_empty());
-    let names: BTreeSet<_> = found
-        .clone()
-        .filter(|it| it.name.starts_with(|it: char| it.is_ascii_alphanumeric()))
-        .map(|it| word(&it.name))
-        .collect();
-    let is_remote = parent.destination != parent.home.name && !names.is_empty();
-    // Older versions of Flux record no objects for a HelmRelease.
-    if parent.entries.is_empty() || is_remote || names.len() < found.count() {
-        return Some(advice(&format!(
-            "Annotate each Namespace of {} on {} with {annotation}",
-            parent.object.title(),
-            parent.target
-        )));
-    }
-    let (names, context) = (Vec::from_iter(names).join(" "), word(&parent.home.name));
-    (!names.is_empty())
-        .then(|| command(&annotate(&format!("namespaces {names} --context {context}"), annotation)))
-}
-
-/// Returns the commands that protect all children of each parent that loses a child. Children often share a file.
-fn protect_children(all: &[Application<'_>], above: &BTreeSet<usize>) -> Vec<String> {
-    let mut protected = BTreeMap::<_, BTreeSet<usize>>::new();
-    for parent in above.iter().filter(|it| !going_children(all, **it).is_empty()).map(|it| &all[*it]) {
-        let Some(annotation) = protection(parent.kind) else { continue };
-        let is_deleted = |it: &usize| all[*it].kind == Kind::ApplicationSet && above.contains(it);
-        protected.entry(annotation).or_default().extend(parent.children.iter().filter(|it| !is_deleted(it)));
-    }
-    let mut lines = Vec::new();
-    for (annotation, children) in protected {
-        lines.extend(batches(all, children).iter().map(|it| command(&annotate(&it.arguments, annotation))));
-    }
-    lines
-}
-
-fn going_children(all: &[Application<'_>], parent: usize) -> BTreeSet<usize> {
-    all[parent].children.iter().copied().filter(|it| all[*it].fate.goes()).collect()
 }
 
 /// Returns the edits in git that must come before the `staying` parents are resumed.
@@ -216,7 +169,7 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
 fn resume(all: &[Application<'_>], at: usize, above: &BTreeSet<usize>, options: &Options) -> Vec<String> {
     let parent = &all[at];
     let (object, context, title) = (parent.object, &parent.home.name, parent.object.title());
-    let own = arguments(context, &[object]);
+    let own = arguments(parent.home, &[object]);
     let mut content = json!({ "metadata": { "annotations": { STOPPED: null } } });
     content["spec"] = match (parent.kind, argo::automated(&object.spec)) {
         (Kind::ApplicationSet, _) => {
@@ -255,19 +208,27 @@ fn until_fetched(all: &[Application<'_>], at: usize, options: &Options) -> Vec<S
     let Some(fetched) = &all[at].fetched else { return Vec::new() };
     let commit =
         format!("\"$(git -C {} rev-parse HEAD)\"", word(&relative(&options.directory, &fetched.root)));
-    let condition = word(&format!("--for=jsonpath={{{}}}={}", fetched.field, fetched.prefix));
-    let source = arguments(&all[at].home.name, &[fetched.object]);
+    let source = arguments(all[at].home, &[fetched.object]);
+    // The revision begins with a branch or a tag, which the edit may have changed.
+    let test = format!(
+        "head={commit} && kubectl get {source} -o jsonpath={{{}}} | grep -F \"$head\"",
+        fetched.field
+    );
+    let complaint = format!(
+        "{} lacks the commit of your checkout. Push or pull. If it is pinned, move that pin on the cluster",
+        fetched.object.title()
+    );
     // The edit may also be in the parent's own spec, which its ancestors deliver.
     let is_here = |it: &usize| all[*it].fetched.as_ref().is_some_and(|it| it.root == fetched.root);
     let needs_commit = !going_children(all, at).is_empty()
         && !fetched.commit.is_empty()
         && ancestors(all, at).iter().all(is_here);
     let is_new = needs_commit.then(|| format!("test {commit} != {}", word(&fetched.commit)));
-    is_new.into_iter().chain([format!("kubectl wait {source} {condition}{commit} --timeout=15m")]).collect()
+    is_new.into_iter().chain([until(&test, 15, &complaint, &[])]).collect()
 }
 
-/// Returns the lines that delete `batch`, once no parent that stays would create it again, directly or not.
-fn delete(all: &[Application<'_>], batch: &Batch) -> Vec<String> {
+/// Returns the line that deletes `batch`, once no parent that stays would create it again, directly or not.
+fn delete(all: &[Application<'_>], batch: &Batch) -> String {
     let mut dropped = BTreeMap::<usize, BTreeSet<usize>>::new();
     let line = batch.members.iter().flat_map(|it| ancestors(all, *it).into_iter().chain([*it]));
     for child in line.filter(|it| all[*it].fate.goes()) {
@@ -275,30 +236,19 @@ fn delete(all: &[Application<'_>], batch: &Batch) -> Vec<String> {
             dropped.entry(*parent).or_default().insert(child);
         }
     }
-    let (mut lines, mut parts) = (Vec::new(), Vec::new());
-    for (at, children) in dropped {
-        let parent = &all[at];
+    let mut parts = Vec::new();
+    for (parent, children) in dropped {
         // After an incomplete edit, the parent creates an ApplicationSet again, and must not prune it later.
         let sets = batches(all, children.iter().copied().filter(|it| all[*it].kind == Kind::ApplicationSet));
-        let protect = |it: &Batch| Some(annotate(&it.arguments, protection(parent.kind)?));
-        if parent.kind == Kind::HelmRelease && parent.entries.is_empty() {
-            let (title, context) = (parent.object.title(), &parent.home.name);
-            lines.push(advice(&format!(
-                "{title} on {context} lists no objects. Wait until `helm get manifest` shows your edit. Then:"
-            )));
-        } else {
-            parts.push(until_dropped(
-                all,
-                at,
-                &children,
-                &sets.iter().filter_map(protect).collect::<Vec<_>>(),
-            ));
-        }
-        for set in sets.iter().flat_map(|it| &it.members).flat_map(|it| batches(all, [*it])) {
-            parts.push(format!("if kubectl get {} 2>/dev/null; then {}; fi", set.arguments, orphan(&set)));
-        }
+        let protect = |it: &Batch| Some(annotate(&it.arguments, protection::annotation(all[parent].kind)?));
+        parts.push(until_dropped(
+            all,
+            parent,
+            &children,
+            &sets.iter().filter_map(protect).collect::<Vec<_>>(),
+        ));
+        parts.extend(sets.iter().map(Batch::delete));
     }
-    parts.extend([batch.stop(), format!("kubectl delete {}", batch.arguments)]);
-    lines.push(command(&parts.join(" && ")));
-    lines
+    parts.push(batch.delete());
+    command(&parts.join(" && "))
 }

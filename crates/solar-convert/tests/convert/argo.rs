@@ -39,7 +39,7 @@ fn the_applications_of_a_set_become_one_release_whose_values_still_win_over_its_
     assert_eq!(spec["helm"], helm);
     outcome.assert_says(&[
         "and are deleted with them:\n      ApplicationSet flux-system/shop\n",
-        "delete applicationsets.argoproj.io shop -n flux-system --context hub --cascade=orphan",
+        "delete applicationsets.argoproj.io shop -n flux-system --context hub --ignore-not-found --cascade=orphan",
         "applications.argoproj.io shop-prod shop-test -n flux-system --context hub",
         r#""finalizers":null"#,
         "--wait",
@@ -168,4 +168,14 @@ fn a_parent_with_namespaces_stays_and_is_kept_from_pruning_them() {
         r#"{"automated":{"prune":true}}"#,
         "kubectl delete applications.argoproj.io shop ",
     ]);
+}
+
+#[test]
+fn a_kustomization_that_renders_charts_is_set_aside() {
+    let files = [
+        ("shop/kustomization.yaml", "{resources: [a.yaml], helmCharts: [{name: db}]}"),
+        ("shop/a.yaml", CONFIG_MAP),
+    ];
+    Outcome::of(&[("prod", vec![application("shop", json!({}), json!({}))])], &files)
+        .assert_aside("shop", "has helmCharts");
 }

@@ -169,7 +169,9 @@ fn parents_stop_first_and_resume_last_and_no_helm_release_is_delivered_twice() {
         "patch helmreleases.helm.toolkit.fluxcd.io web ",
         "--wait",
         "From Kustomization flux-system/root in root, remove Kustomization flux-system/web (prod)",
-        r#"rev-parse HEAD)" != c0ffee && kubectl wait gitrepositories"#,
+        r#"rev-parse HEAD)" != c0ffee && (for try"#,
+        "kubectl get gitrepositories",
+        r#"-o jsonpath={.status.artifact.revision} | grep -F "$head""#,
         r#""spec":{"suspend":null}"#,
         r#""spec":{"suspend":true}}' && kubectl delete helmreleases"#,
     ]);

@@ -72,7 +72,8 @@ fn below_two_parents_a_child_is_protected_first_and_is_only_deleted_once_nothing
         "Delete the old objects",
         "kubectl get helmreleases.helm.toolkit.fluxcd.io apps ",
         "grep -Fx -e flux-system_web_helm.toolkit.fluxcd.io_HelmRelease ",
-        "exit 1) && kubectl patch helmreleases.helm.toolkit.fluxcd.io web ",
+        "exit 1) && left=$(kubectl get helmreleases.helm.toolkit.fluxcd.io web ",
+        "xargs -r kubectl patch ",
         " && kubectl delete helmreleases.helm.toolkit.fluxcd.io web ",
     ]);
 }
@@ -85,10 +86,11 @@ fn a_set_that_its_parent_creates_again_is_protected_and_is_deleted_without_its_a
     let objects = cluster(&[root, object("ApplicationSet", "all", json!({})), shop]);
     Outcome::of(&[("prod", objects)], &[ROOT, ("shop/a.yaml", CONFIG_MAP)]).assert_says(&[
         "Delete the old objects",
-        "-e flux-system_all_argoproj.io_ApplicationSet || exit 0; kubectl annotate applicationsets.argoproj.io all ",
+        "-e flux-system_all_argoproj.io_ApplicationSet ",
+        "exit 0; kubectl annotate applicationsets.argoproj.io all ",
         "prune=disabled",
-        "exit 1) && if kubectl get applicationsets.argoproj.io all ",
-        "--cascade=orphan; fi && kubectl patch applications.argoproj.io shop ",
+        "exit 1) && left=$(kubectl get applicationsets.argoproj.io all ",
+        "--cascade=orphan && left=$(kubectl get applications.argoproj.io shop ",
     ]);
 }
 
@@ -206,7 +208,7 @@ fn nothing_is_stopped_before_the_names_are_free_and_the_applications_are_as_they
     Outcome::of(&[("prod", cluster(&[web, helm_release("db", json!({}))]))], &[]).assert_says(&[
         "kubectl get releases.solar.opendefense.cloud db web -n fleet --ignore-not-found",
         "kubectl get helmreleases.helm.toolkit.fluxcd.io db web ",
-        "= '<none> <none> 7 1.2.3'\n",
+        "= '<none> <none> 7 1.2.3' ||",
         "kubectl patch",
     ]);
 }
@@ -231,4 +233,67 @@ fn a_run_for_the_next_cluster_does_not_replace_the_releases_of_the_first() {
     let why = Outcome::attempt(&options(), &clusters[1..], &files).err().unwrap();
     assert!(why.contains("fleet has Releases for the Target test"), "{why}");
     Outcome::of(&clusters, &files).assert_says(&["Targets: 2"]);
+}
+
+#[test]
+fn a_command_protects_the_namespaces_and_volumes_of_each_parent_that_stays() {
+    let labelled = |key: &str| {
+        let mut web = helm_release("web", json!({}));
+        web["metadata"]["labels"][key] = json!("root");
+        web
+    };
+    let listing = kustomization(
+        "root",
+        json!({}),
+        &[WEB, "data__PersistentVolumeClaim", "flux_source.toolkit.fluxcd.io_GitRepository"],
+    );
+    let mut tracked = application("shop", json!({}), json!({}));
+    tracked["metadata"]["annotations"]["argocd.argoproj.io/tracking-id"] =
+        json!("root:argoproj.io/Application:a/shop");
+    for (mut parent, child, expected) in [
+        (listing, labelled("a"), "annotate persistentvolumeclaims data -n flux-system --context prod "),
+        (
+            helm_release("root", json!({})),
+            labelled("helm.toolkit.fluxcd.io/name"),
+            "annotate namespaces,persistentvolumes,persistentvolumeclaims,customresourcedefinitions -A -l 'helm.toolkit.fluxcd.io/name=root,",
+        ),
+        (
+            application("root", json!({ "path": "root" }), json!({})),
+            tracked,
+            "xargs -rL1 kubectl annotate --context prod ",
+        ),
+    ] {
+        parent["spec"]["unknown"] = json!(true);
+        Outcome::of(&[("prod", cluster(&[parent, child]))], &[ROOT, ("shop/a.yaml", CONFIG_MAP)])
+            .assert_says(&["Stop the parents", expected, "Stop the applications"]);
+    }
+}
+
+#[test]
+fn no_delete_hook_of_a_moved_application_can_run() {
+    for (preserved, expected) in [
+        (json!([]), "could run the delete hooks of Application flux-system/shop"),
+        (json!(["argocd.argoproj.io/skip-reconcile"]), r#""argocd.argoproj.io/skip-reconcile":"true""#),
+    ] {
+        let spec = json!({ "syncPolicy": { "preserveResourcesOnDeletion": true }, "preservedFields": { "annotations": preserved } });
+        let mut objects = vec![object("ApplicationSet", "all", spec)];
+        for (name, source) in [("shop", json!({})), ("stays", json!({ "plugin": {} }))] {
+            let mut child = application(name, source, json!({}));
+            child["metadata"]["ownerReferences"] = json!([{ "kind": "ApplicationSet", "name": "all" }]);
+            child["metadata"]["finalizers"] = json!(["pre-delete-finalizer.argocd.argoproj.io"]);
+            objects.push(child);
+        }
+        Outcome::of(&[("prod", objects)], &[("shop/a.yaml", CONFIG_MAP)]).assert_says(&[expected]);
+    }
+}
+
+#[test]
+fn a_later_run_replaces_neither_a_registry_nor_the_binding_of_other_targets() {
+    let source =
+        json!({ "repoURL": "registry.example.com/charts", "chart": "shop", "targetRevision": "1.0.0" });
+    let clusters = ["test", "prod"].map(|it| (it, vec![application("shop", source.clone(), json!({}))]));
+    let [first, later] = [&clusters[..], &clusters[..1]].map(|it| Outcome::of(it, &[]));
+    let binding = |it: &Outcome| it.documents("registries.yaml")[1]["metadata"]["name"].take();
+    assert_ne!(binding(&first), binding(&later));
+    later.assert_says(&["kubectl get -f fleet/registries.yaml --ignore-not-found", "Label the Targets"]);
 }

@@ -74,7 +74,14 @@ fn a_missing_helm_controller_is_listed_but_does_not_fail_in_ci() {
         said(&output)
     };
     let programs = test_bed::PROGRAMS.into_iter();
-    let others = ["kustomize", "kustomize-controller", "sops", "age-keygen", "application-crd.yaml"];
+    let others = [
+        "kustomize",
+        "kustomize-controller",
+        "sops",
+        "age-keygen",
+        "application-crd.yaml",
+        "applicationset-crd.yaml",
+    ];
     let crds = ["source-controller-crds", "helm-controller-crds", "kustomize-controller-crds"];
     let parts: Vec<_> = programs.chain(others).chain(crds).collect();
     for module in run("where").lines() {

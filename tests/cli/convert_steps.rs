@@ -1,0 +1,281 @@
+//! The printed steps of `convert`, run with kubectl against kube-apiserver. The tests write the statuses of the old tools.
+
+use std::fs;
+use std::process::{Command, Output};
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use test_bed::{ADMIN, Cluster};
+
+use super::convert::run;
+
+/// A cluster with the CRDs of the old tools, and a shell for it.
+struct Site {
+    cluster: Cluster,
+    folder: TempDir,
+    path: String,
+}
+
+impl Site {
+    fn start(definitions: &[&str]) -> Option<Self> {
+        let tools = [test_bed::tool("kubectl")?, test_bed::tool("helm")?];
+        let [kubectl, helm] = tools.each_ref().map(|it| it.parent().unwrap().display());
+        let path = format!("{kubectl}:{helm}:{}", std::env::var("PATH").unwrap());
+        let site = Self { cluster: Cluster::builder().start()?, folder: tempfile::tempdir().unwrap(), path };
+        for name in definitions {
+            let file = test_bed::optional_tool(name).expect("`make tools` provides it");
+            site.succeed(&format!("kubectl create -f '{}'", file.display()));
+        }
+        // kubectl fails at once if a CRD has no conditions yet.
+        let is_served = || site.shell("kubectl wait --for=condition=Established crd --all").status.success();
+        test_bed::wait_until("the CRDs are established", is_served).unwrap();
+        Some(site)
+    }
+
+    /// Starts a site on which the ApplicationSet `root` has generated these `applications`.
+    fn with_set(applications: &[&str]) -> Option<Self> {
+        let site = Self::start(&["application-crd.yaml", "applicationset-crd.yaml"])?;
+        let spec = json!({
+            "generators": [], "template": { "metadata": {}, "spec": application("any")["spec"] },
+            "syncPolicy": { "preserveResourcesOnDeletion": true },
+        });
+        site.create(&object("argoproj.io/v1alpha1", "ApplicationSet", "root", spec));
+        for name in applications {
+            site.generate(name);
+        }
+        Some(site)
+    }
+
+    fn generate(&self, name: &str) {
+        let mut child = application(name);
+        child["metadata"]["finalizers"] = json!([]);
+        child["metadata"]["ownerReferences"] = json!([{ "apiVersion": "argoproj.io/v1alpha1", "kind": "ApplicationSet", "name": "root", "uid": "1" }]);
+        self.create(&child);
+    }
+
+    fn shell(&self, line: &str) -> Output {
+        let mut command = Command::new("sh");
+        command.current_dir(&self.folder).env("HOME", self.folder.path()).env("PATH", &self.path);
+        command.env("KUBECONFIG", self.cluster.kubeconfig(ADMIN));
+        // One attempt, without the pause after it.
+        command.args(["-c", &line.replace("seq 60", "seq 1").replace("sleep 5", ":")]).output().unwrap()
+    }
+
+    #[track_caller]
+    fn succeed(&self, line: &str) -> String {
+        let output = self.shell(line);
+        assert!(output.status.success(), "{line}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    /// Asserts that `line` fails in its wait for a parent, which still lists the `remaining` children.
+    #[track_caller]
+    fn assert_waits(&self, line: &str, remaining: &str) {
+        let output = self.shell(line);
+        let [printed, complaint] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
+        assert!(
+            !output.status.success() && complaint.contains("default/root still creates"),
+            "{line}: {output:?}"
+        );
+        assert_eq!(printed.trim(), remaining);
+    }
+
+    fn create(&self, object: &Value) {
+        fs::write(self.folder.path().join("object.json"), object.to_string()).unwrap();
+        self.succeed("kubectl create -f object.json");
+    }
+
+    fn patch(&self, what: &str, content: &Value) {
+        self.succeed(&format!("kubectl patch {what} --type merge -p '{content}'"));
+    }
+
+    fn set_condition(&self, what: &str, [type_, status, reason]: [&str; 3]) {
+        let condition = json!({
+            "type": type_, "status": status, "reason": reason, "message": "", "lastTransitionTime": "2025-01-01T00:00:00Z",
+        });
+        self.patch(
+            &format!("{what} --subresource status"),
+            &json!({ "status": { "conditions": [condition] } }),
+        );
+    }
+
+    fn convert(&self) -> (Option<i32>, String) {
+        let (context, file) =
+            (self.succeed("kubectl config current-context"), self.cluster.kubeconfig(ADMIN));
+        let line = format!(
+            "convert -o fleet --all-clusters --kubeconfig {} --context {}",
+            file.display(),
+            context.trim()
+        );
+        run(self.folder.path(), &line)
+    }
+
+    /// Returns the printed commands that concern this cluster.
+    fn commands(&self) -> Vec<String> {
+        let report = self.convert().1;
+        let commands = report.lines().filter_map(|it| it.strip_prefix("  $ "));
+        let commands: Vec<_> = commands.filter(|it| it.contains("--context")).map(str::to_owned).collect();
+        assert!(!commands.is_empty(), "{report}");
+        commands
+    }
+
+    /// Takes all steps but the last, and returns that.
+    fn up_to_deletion(&self) -> String {
+        let mut commands = self.commands();
+        let last = commands.pop().unwrap();
+        for command in &commands {
+            self.succeed(command);
+        }
+        last
+    }
+}
+
+fn object(version: &str, kind: &str, name: &str, spec: Value) -> Value {
+    json!({ "apiVersion": version, "kind": kind, "metadata": { "name": name, "namespace": "default" }, "spec": spec })
+}
+
+fn application(name: &str) -> Value {
+    let spec = json!({
+        "source": { "repoURL": "registry.example.com/charts", "chart": name, "targetRevision": "1.0.0" },
+        "project": "default", "destination": { "name": "in-cluster" }, "syncPolicy": { "automated": { "prune": true } },
+    });
+    let mut application = object("argoproj.io/v1alpha1", "Application", name, spec);
+    application["metadata"]["finalizers"] = json!(["example.com/cascade"]);
+    application
+}
+
+#[test]
+fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
+    let Some(site) = Site::start(&["application-crd.yaml"]) else { return };
+    let mut web = application("web");
+    web["metadata"]["annotations"] =
+        json!({ "argocd.argoproj.io/tracking-id": "root:argoproj.io/Application:default/web" });
+    web["status"]["operationState"] =
+        json!({ "operation": {}, "phase": "Succeeded", "startedAt": "2025-01-01T00:00:00Z" });
+    site.create(&application("root"));
+    site.create(&web);
+    site.succeed("kubectl create namespace shop");
+    let commands = site.commands();
+    let [unchanged, stops @ .., resume, delete] = &commands[..] else { panic!("{commands:?}") };
+    site.assert_waits(delete, "");
+    let compare = |state: &str, is_dropped: bool| {
+        let child = json!({
+            "group": "argoproj.io", "kind": "Application", "namespace": "default", "name": "web", "requiresPruning": is_dropped,
+        });
+        let resources = json!([child, { "kind": "Namespace", "name": "shop" }]);
+        site.patch(
+            "applications root",
+            &json!({ "status": { "sync": { "status": state }, "resources": resources } }),
+        );
+    };
+    compare("Synced", false);
+
+    site.succeed(unchanged);
+    site.patch(
+        "applications web",
+        &json!({ "status": { "operationState": { "startedAt": "2025-01-02T00:00:00Z" } } }),
+    );
+    assert!(!site.shell(unchanged).status.success());
+    for command in stops {
+        site.succeed(command);
+        let (code, said) = site.convert();
+        assert!(code == Some(1) && said.contains("finish the steps in .steps.txt"), "{said}");
+    }
+    assert!(site.succeed("kubectl get namespace shop -o yaml").contains("Prune=false"));
+    for (state, is_dropped, remaining) in
+        [("Synced", false, "default_web_argoproj.io_Application"), ("Unknown", true, "")]
+    {
+        compare(state, is_dropped);
+        site.assert_waits(resume, remaining);
+        site.assert_waits(delete, remaining);
+    }
+    compare("OutOfSync", true);
+    site.succeed(&format!("{resume} && {delete} && {delete}"));
+    let left: Value = serde_json::from_str(&site.succeed("kubectl get applications -o json")).unwrap();
+    let [root] = &left["items"].as_array().unwrap()[..] else { panic!("{left}") };
+    assert_eq!(root["spec"], application("root")["spec"]);
+    assert_eq!(root["metadata"]["annotations"], Value::Null);
+}
+
+#[test]
+fn a_set_that_is_applied_again_must_have_generated_its_applications_without_the_moved_ones() {
+    let Some(site) = Site::with_set(&["db", "web", "stays"]) else { return };
+    site.patch("applications stays", &json!({ "spec": { "source": { "plugin": { "name": "own" } } } }));
+    let delete = site.commands().pop().unwrap();
+    site.patch("applications db", &json!({ "metadata": { "ownerReferences": null } }));
+    site.set_condition("applicationsets root", ["ResourcesUpToDate", "True", "ApplicationSetUpToDate"]);
+    site.assert_waits(&delete, "application/web");
+
+    // The set deletes an Application that it has adopted, once the edit is complete.
+    site.succeed("kubectl delete applications web");
+    site.patch("applicationsets root --subresource status", &json!({ "status": null }));
+    site.assert_waits(&delete, "");
+    site.set_condition("applicationsets root", ["ResourcesUpToDate", "False", "ErrorOccurred"]);
+    site.assert_waits(&delete, "");
+    site.set_condition("applicationsets root", ["ResourcesUpToDate", "True", "ApplicationSetUpToDate"]);
+    site.succeed(&delete);
+    assert_eq!(site.succeed("kubectl get applications -o name"), "application.argoproj.io/stays\n");
+}
+
+/// Returns the labels that Flux gives to the objects of the parent `root`.
+fn labels(group: &str) -> Value {
+    json!({ format!("{group}.toolkit.fluxcd.io/name"): "root", format!("{group}.toolkit.fluxcd.io/namespace"): "default" })
+}
+
+#[test]
+fn a_kustomization_must_have_applied_all_its_objects() {
+    let Some(site) = Site::start(&["application-crd.yaml", "kustomize-controller-crds"]) else { return };
+    let spec =
+        json!({ "interval": "1m", "prune": true, "sourceRef": { "kind": "GitRepository", "name": "git" } });
+    site.create(&object("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "root", spec));
+    let mut web = application("web");
+    web["metadata"]["labels"] = labels("kustomize");
+    site.create(&web);
+    let delete = site.up_to_deletion();
+    let child = "default_web_argoproj.io_Application";
+    for (inventory, [status, reason], remaining) in [
+        (json!(null), ["True", "ReconciliationSucceeded"], ""),
+        (json!({ "entries": [{ "id": child, "v": "v1" }] }), ["True", "ReconciliationSucceeded"], child),
+        (json!({ "entries": [] }), ["False", "ReconciliationFailed"], ""),
+    ] {
+        site.patch(
+            "kustomizations root --subresource status",
+            &json!({ "status": { "inventory": inventory } }),
+        );
+        site.set_condition("kustomizations root", ["Ready", status, reason]);
+        site.assert_waits(&delete, remaining);
+    }
+    site.set_condition("kustomizations root", ["Ready", "False", "HealthCheckFailed"]);
+    site.succeed(&delete);
+    assert_eq!(site.succeed("kubectl get applications -o name"), "");
+}
+
+#[test]
+fn a_helm_release_without_an_inventory_must_have_dropped_its_child_from_its_manifest() {
+    let Some(site) = Site::start(&["application-crd.yaml", "helm-controller-crds"]) else { return };
+    let spec = json!({ "interval": "1m", "chartRef": { "kind": "OCIRepository", "name": "apps" } });
+    site.create(&object("helm.toolkit.fluxcd.io/v2", "HelmRelease", "root", spec));
+    site.set_condition("helmreleases root", ["Ready", "True", "InstallSucceeded"]);
+    let mut web = application("web");
+    web["metadata"]["labels"] = labels("helm");
+    let space = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop", "labels": labels("helm") } });
+    site.succeed(&format!(
+        "helm create apps && rm -r apps/templates/* && echo '{web}' > apps/templates/web.yaml && \
+         echo '{space}' > apps/templates/space.yaml && helm install root apps"
+    ));
+    let delete = site.up_to_deletion();
+    site.assert_waits(&delete, "application.argoproj.io/web");
+    site.succeed("rm apps/templates/* && helm upgrade root apps && kubectl get applications web");
+    site.succeed(&delete);
+    assert_eq!(site.succeed("kubectl get applications -o name"), "");
+    assert_eq!(site.succeed("kubectl get namespace shop -o jsonpath={.status.phase}"), "Active");
+}
+
+#[test]
+fn a_set_that_is_deleted_must_have_no_new_application() {
+    let Some(site) = Site::with_set(&["db", "web"]) else { return };
+    let unchanged = site.commands().remove(0);
+    site.succeed(&format!("unset KUBECONFIG; {unchanged}"));
+    site.generate("new");
+    assert!(!site.shell(&unchanged).status.success());
+}
