@@ -54,6 +54,9 @@ fn main() {
     row("plan --render", &["--render"]);
     repository.write("apps/app-0/new.yaml", config_map("new", "text: a"));
     row("plan --render, a new object", &["--render"]);
+    let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: new}\n";
+    repository.write("apps/app-0/new.yaml", role);
+    row("the same without a namespace", &["--render"]);
 }
 
 /// Half of the Releases take a value from each Target. All have an override and stages.

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::gains::Gains;
+use crate::gains::{Extent, Gains};
 use crate::summary::Part;
 use crate::{Address, Charts, Job, Resident, Setup, sample};
 
@@ -41,7 +41,7 @@ pub(crate) fn of<'a>(
     let mut is_concerned = |setup: &Arc<Setup>| {
         *concerned.entry(Arc::as_ptr(setup)).or_insert_with(|| {
             let listed = charts.get(&setup.chart).and_then(|it| it.as_ref().ok()?.listed.as_ref());
-            listed.is_none_or(|objects| gains.concern(setup, objects))
+            listed.is_none_or(|objects| gains.concern(setup, objects, Extent::All))
         })
     };
     for (position, part) in parts.iter().enumerate() {

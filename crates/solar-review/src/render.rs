@@ -5,7 +5,7 @@ use std::time::Duration;
 use solar_api::CrdPolicy;
 
 use crate::faults::{self, Apis, Fault};
-use crate::gains::Gains;
+use crate::gains::{Extent, Gains};
 use crate::helm::{Helm, Installation, SKIP_SCHEMA};
 use crate::objects::{self, Key, Objects};
 use crate::private::Private;
@@ -62,7 +62,7 @@ pub(crate) async fn objects(
     let first = prepared.template(&flags).await?;
     let templated = parse(&first).map(objects::flatten);
     if let (Some(gains), Ok(objects)) = (gains.filter(|_| !chart.may_have_crds), &templated)
-        && !gains.concern(setup, &objects.iter().map(Key::of).collect::<Vec<_>>())
+        && !gains.concern(setup, &objects.iter().map(Key::of).collect::<Vec<_>>(), Extent::Sample)
     {
         return Ok(Rendering { objects: Objects::new(), faults: Vec::new() });
     }
