@@ -51,7 +51,13 @@ pub(super) fn apply(
     }
     // Without the annotation, it is unknown how the object is applied.
     let spec = if last.is_null() { wanted["spec"].clone() } else { sent };
-    if object["spec"] != spec {
+    let with_defaults = |spec: &Value| {
+        let mut whole = json!({ "spec": spec });
+        solar_build::check::add_defaults(kind, &mut whole);
+        whole
+    };
+    if object["spec"] != spec && (stored.is_none() || with_defaults(&object["spec"]) != with_defaults(&spec))
+    {
         metadata["generation"] = (metadata["generation"].as_i64().unwrap_or_default() + 1).into();
     }
     (object["metadata"], object["spec"]) = (metadata, spec);

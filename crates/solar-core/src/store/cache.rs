@@ -172,6 +172,16 @@ impl Cache {
         &self.restored
     }
 
+    /// Returns whether any Release may count its Targets: it does so if one of them reports, or if it has stages.
+    pub(crate) fn counts_targets(&self) -> bool {
+        !self.reports.is_empty() || !self.revisions.is_empty()
+    }
+
+    /// Returns whether any object has the label of a restore.
+    pub fn has_restores(&self) -> bool {
+        !self.restored.is_empty()
+    }
+
     /// Returns the number of values that cached objects share. Unused values are removed with some delay.
     pub fn shared_values(&self) -> usize {
         self.interner.kept()
@@ -262,7 +272,7 @@ mod sealed {
 
 /// Notes the Targets of the old and the new version of an object in the journal.
 fn note<R>(cache: &mut Cache, old: Option<&R>, new: Option<&R>, target: impl Fn(&R) -> &ObjectName) {
-    let has_readers = !cache.reports.is_empty() || !cache.revisions.is_empty();
+    let has_readers = cache.counts_targets();
     let (old, new) = (old.map(&target), new.map(&target));
     for target in old.filter(|_| old != new).into_iter().chain(new) {
         cache.journal.note(target, has_readers);

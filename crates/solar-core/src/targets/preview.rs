@@ -42,6 +42,9 @@ pub struct Preview {
     pub obstacle: Option<String>,
     /// Whether another Target replaces it, so that it never uninstalls anything.
     pub is_replaced: bool,
+    /// Whether it accepts and delivers all that it has or is bound to, without a rename or a restore. Only holds and removals ask
+    /// about other Targets, and about Releases that are not bound.
+    pub is_self_contained: bool,
     /// What its cluster runs if it has all of these, even the held ones. Only for [`Start::Nothing`].
     pub installation: Option<Installation>,
 }
@@ -116,10 +119,17 @@ pub fn preview(
     let stays =
         |release: &ObjectName| next.kept.iter().any(|(of, by)| of == release && held.contains_key(by));
     let entries = past.entries().iter().map(|entry| (entry.release(), entry));
-    let limits = entries
+    let leaving = entries
         .clone()
         .filter(|(release, _)| !releases.accepted.iter().any(|it| it.release.meta.name == *release));
-    let limits = limits.filter_map(|(release, entry)| {
+    let leaving: Vec<_> = leaving.collect();
+    let is_self_contained = leaving.is_empty()
+        && releases.unaccepted.is_empty()
+        && next.holds.is_empty()
+        && obstacle.is_none()
+        && target.former_names.is_empty()
+        && !cache.has_restores();
+    let limits = leaving.into_iter().filter_map(|(release, entry)| {
         let live = cache.releases.get(&release).and_then(|it| it.max_uninstalls.as_deref());
         let limit = limit::of(&release, live, entry, options.max_uninstalls)?.ok()?;
         Some((release, limit))
@@ -140,6 +150,7 @@ pub fn preview(
         held,
         obstacle,
         is_replaced: confirm::replaced(cache, &target.meta.name).is_some(),
+        is_self_contained,
         installation,
     }
 }

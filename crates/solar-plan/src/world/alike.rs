@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use solar_core::hash::PayloadHash;
 use solar_core::object::{Meta, ObjectName};
-use solar_core::registry_binding;
+use solar_core::registry_binding::{self, Targets};
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::table::IndexKey;
 use solar_core::target::CachedTarget;
@@ -22,7 +22,8 @@ struct Likeness<'a> {
     target: CachedTarget,
     /// In the order of their names, which decides between rivals.
     bindings: Vec<CachedReleaseBinding>,
-    registry_bindings: Vec<&'a ObjectName>,
+    /// The Registry of each RegistryBinding, and whether that has an invalid selector. Their names only appear in messages.
+    registries: Vec<(&'a ObjectName, bool)>,
 }
 
 fn without_identity(meta: &Meta, name: &ObjectName) -> Meta {
@@ -36,8 +37,7 @@ impl World {
         let model = |(position, target): (usize, &Arc<CachedTarget>)| {
             let Some(own) = self.likeness(target, &selected) else { return position };
             let past = self.installed.past(&target.meta.name).map(|it| &it.model);
-            let similar =
-                known.entry((past, own.target.labels.clone(), own.registry_bindings.clone())).or_default();
+            let similar = known.entry((past, own.target.labels.clone(), own.registries.clone())).or_default();
             if let Some((first, _)) = similar.iter().find(|(_, other)| *other == own) {
                 return *first;
             }
@@ -87,9 +87,9 @@ impl World {
         Some(Likeness {
             target,
             bindings: cache.release_bindings.by(&key).map(binding).collect(),
-            registry_bindings: registry_binding::of_target(cache, name)
+            registries: registry_binding::of_target(cache, name)
                 .into_iter()
-                .map(|it| &it.meta.name)
+                .map(|it| (&it.registry, matches!(it.targets, Targets::Invalid(_))))
                 .collect(),
         })
     }

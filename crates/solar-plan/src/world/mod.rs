@@ -3,6 +3,7 @@
 mod alike;
 mod assumed;
 mod previews;
+mod untouched;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,7 @@ use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
 use self::previews::{Installed, Past, Previewed};
+use self::untouched::Decisions;
 use super::apply::{Applied, apply};
 use super::manifests::{EDITABLE, Manifest};
 use super::workloads::{Charts, Workload, Workloads};
@@ -44,6 +46,8 @@ pub(super) struct World {
     /// The stored objects that manifests replace.
     replaced: BTreeMap<(&'static str, ObjectName), Value>,
     installed: Installed,
+    /// The decisions of the first outcome.
+    earlier: Option<Decisions>,
     /// The Targets that a ReleaseBinding has named before its manifest was applied.
     left_by_bindings: BTreeSet<ObjectName>,
     /// Whether the plan looks up the versions that the controller has not.
@@ -282,7 +286,9 @@ impl World {
         }
         let (mut targets, mut workloads) = (BTreeMap::new(), Workloads::default());
         let (cache, objects) = (&self.snapshot.cache, &self.objects);
-        for Previewed { target, preview, model, taken } in self.previews(now) {
+        let previews = self.previews(now);
+        self.earlier.get_or_insert_with(|| Decisions::of(cache, &previews));
+        for Previewed { target, preview, model, taken } in previews {
             let name = target.meta.name.clone();
             if let Installed::ToBeAssumed(all) = &mut self.installed {
                 let userdata = objects.userdata.get(&name).cloned().unwrap_or_default();

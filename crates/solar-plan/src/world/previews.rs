@@ -1,4 +1,5 @@
-//! Makes the controller's decision for all Targets. Targets that are [alike](super::alike) share one.
+//! Makes the controller's decision for all Targets. Targets that are [alike](super::alike) share one, and an
+//! [untouched](super::untouched) Target keeps its earlier one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,9 +103,12 @@ impl World {
         let all: Vec<_> = self.cache().targets.iter().filter(|it| !it.meta.terminating).cloned().collect();
         let (models, others): (Vec<_>, Vec<_>) =
             self.models(&all).into_iter().enumerate().partition(|(position, model)| position == model);
+        let untouched = self.earlier.as_ref().map(|it| it.untouched(self.cache())).unwrap_or_default();
         let decide = |target: &Arc<CachedTarget>| {
-            let preview = self.preview(target, self.installed.of(target), now);
-            self.previewed(target, Arc::new(preview), &target.meta.name)
+            let kept = untouched.get(&target.meta.name).copied().cloned();
+            let preview =
+                kept.unwrap_or_else(|| Arc::new(self.preview(target, self.installed.of(target), now)));
+            self.previewed(target, preview, &target.meta.name)
         };
         let decided = parallel::map(&models, |&(position, _)| (position, decide(&all[position])));
         let mut decided: BTreeMap<_, _> = decided.into_iter().collect();

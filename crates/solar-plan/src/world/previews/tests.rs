@@ -1,5 +1,6 @@
 //! Compares the shared decisions with one decision for each Target, over generated fleets and edits.
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 use jiff::SignedDuration;
@@ -146,6 +147,7 @@ fn keys() -> Vec<(Key, usize)> {
         (("Registry", "fleet", "charts"), 0),
         (("Registry", "fleet", "other"), 5),
         (("RegistryBinding", "fleet", "pull"), 6),
+        (("RegistryBinding", "fleet", "second"), 6),
         (("ReferenceGrant", "fleet", "team"), 2),
         (("Profile", "fleet", "more"), 7),
         (("Release", "fleet", "by-hand"), 1),
@@ -181,7 +183,10 @@ fn assume(files: &Files) -> World {
 
 /// Returns the world that has gone from the `old` to the `new` files.
 fn edited(old: &Files, new: &Files) -> World {
-    let mut world = assume(old);
+    edit(assume(old), old, new)
+}
+
+fn edit(mut world: World, old: &Files, new: &Files) -> World {
     for (kind, namespace, name) in old.keys().filter(|key| !new.contains_key(*key)) {
         world.delete(kind, &ObjectName::new(*namespace, *name));
     }
@@ -193,11 +198,19 @@ fn edited(old: &Files, new: &Files) -> World {
 
 /// Returns all that a plan reads of a preview.
 fn facts(
-    Preview { releases, held, staying, limits, obstacle, is_replaced, installation: _ }: &Preview,
+    Preview { releases, held, staying, limits, obstacle, is_replaced, is_self_contained: _, installation: _ }: &Preview,
 ) -> String {
-    let releases: Vec<_> = releases
+    let releases: BTreeSet<_> = releases
         .iter()
-        .map(|it| (&it.unique_name, &it.release.meta.name, &it.version.meta.name, &it.identity))
+        .map(|it| {
+            (
+                &it.unique_name,
+                &it.release.meta.name,
+                &it.version.meta.name,
+                it.release.content.id(&it.version),
+                &it.identity,
+            )
+        })
         .collect();
     format!("{releases:?} {held:?} {staying:?} {limits:?} {obstacle:?} {is_replaced}")
 }
@@ -267,6 +280,8 @@ fn only_targets_that_differ_in_more_than_their_values_get_a_decision_of_their_ow
     let mut old = Files::from([(registry, Dice(0, 0).object(registry)), (app, json!({ "spec": release }))]);
     for (name, ring) in [("a", "prod"), ("b", "prod"), ("c", "canary"), ("d", "canary"), ("e", "prod")] {
         old.insert(("Target", "fleet", name), target(name, ring));
+        let binding = json!({ "registryRef": { "name": "charts" }, "targetRef": { "name": name } });
+        old.insert(("RegistryBinding", "fleet", name), json!({ "spec": binding }));
     }
     let mut new = old.clone();
     new.get_mut(&app).unwrap()["spec"]["chart"]["version"] = "2.0.0".into();
@@ -326,5 +341,72 @@ fn a_small_difference_between_two_targets_can_change_their_decisions() {
         });
         let previews = compare(&old, &new, case);
         assert_ne!(facts(&previews[0].preview), facts(&previews[1].preview), "{case}");
+    }
+}
+
+/// Returns the Targets that keep their earlier decisions.
+fn untouched(world: &World) -> Vec<String> {
+    world.earlier.as_ref().unwrap().untouched(world.cache()).keys().map(|it| it.name.to_string()).collect()
+}
+
+/// As on a cluster, the earlier state differs from what runs.
+#[test]
+fn a_kept_decision_is_the_one_that_the_target_would_get_in_the_middle_of_another_change() {
+    let (keys, mut kept) = (keys(), 0);
+    for seed in 0..300 {
+        let (mut dice, mut running) = (Dice(seed, 0), Files::new());
+        for (key, lacking) in &keys {
+            dice.edit(&mut running, *key, *lacking);
+        }
+        let mut next = |mut files: Files| {
+            let (key, _) = dice.pick(&keys);
+            dice.edit(&mut files, key, 3);
+            files
+        };
+        let old = next(running.clone());
+        let new = next(old.clone());
+        let world = edit(edit(World { earlier: None, ..assume(&running) }, &running, &old), &old, &new);
+        kept += untouched(&world).len();
+        for Previewed { target, preview, .. } in world.previews(now()) {
+            let own = world.preview(&target, world.installed.of(&target), now());
+            assert_eq!(facts(&preview), facts(&own), "seed {seed}: {}", target.meta.name);
+        }
+    }
+    assert!(kept > 200, "only {kept} decisions were kept");
+}
+
+#[test]
+fn only_the_targets_that_an_edit_reaches_are_decided_again() {
+    let key = |kind, name| -> Key { (kind, "fleet", name) };
+    let registry = key("Registry", "charts");
+    let mut old = Files::from([(registry, Dice(0, 0).object(registry))]);
+    for name in ["a", "b"] {
+        let (labels, chart) =
+            (json!({ "site": name }), json!({ "url": "oci://r.example/app", "version": "1.0.0" }));
+        let spec = json!({ "renderRegistryRef": { "name": "charts" } });
+        old.insert(key("Target", name), json!({ "metadata": { "labels": labels }, "spec": spec }));
+        old.insert(
+            key("Release", name),
+            json!({ "spec": { "chart": chart, "targetSelector": { "matchLabels": labels } } }),
+        );
+    }
+    // A cluster has the objects with the defaults of their CRDs, and the files lack these.
+    let mut stored = old.clone();
+    for ((kind, ..), object) in &mut stored {
+        solar_build::check::add_defaults(kind, object);
+    }
+    assert_ne!(stored, old);
+    let commit = json!({ solar_api::names::SOURCE_COMMIT_ANNOTATION: "c0ffee" });
+    for (edited_key, [part, field], value, expected) in [
+        (key("Release", "a"), ["metadata", "annotations"], commit, &["a", "b"][..]),
+        (key("Release", "a"), ["spec", "values"], json!({ "size": 1 }), &["b"]),
+        (key("Release", "a"), ["spec", "targetSelector"], json!({}), &[]),
+        (key("Target", "a"), ["spec", "userdata"], json!({ "size": 1 }), &["b"]),
+        (key("Target", "a"), ["spec", "formerNames"], json!(["b"]), &[]),
+        (registry, ["spec", "hostname"], json!("other.example"), &[]),
+    ] {
+        let mut new = old.clone();
+        new.get_mut(&edited_key).unwrap()[part][field] = value;
+        assert_eq!(untouched(&edited(&stored, &new)), expected, "{field}");
     }
 }
