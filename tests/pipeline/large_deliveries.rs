@@ -9,6 +9,7 @@ use solar_core::release::RELEASE;
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::render_task::RENDER_TASK;
+use test_support::fleet as reporting;
 use test_support::scene::{install_platform, is_ready, object, pass};
 use test_support::{Simulation, on_paused_time};
 use tokio::time::Instant;
@@ -183,4 +184,50 @@ fn a_change_wakes_nothing_that_belongs_to_other_releases() {
         assert!(others.is_empty(), "{others:?}");
         sim.shut_down().await;
     });
+}
+
+#[test]
+fn on_clusters_that_report_an_unchanged_release_only_wakes_for_news_of_its_own() {
+    for has_stages in [false, true] {
+        on_paused_time(move || async move {
+            let sim = reporting::fleet(&["c1", "p1", "p2"]).await;
+            if has_stages {
+                reporting::edit(&sim, reporting::stages(json!({}), json!({}))).await;
+            }
+            select(&sim, "other", "p");
+            pass(Duration::from_mins(15)).await;
+            let began = Instant::now();
+            change(&sim, "other", 1).await;
+            pass(Duration::from_mins(1)).await;
+            let has_woken = |name: &str| {
+                let history =
+                    sim.running.app.actors.history(&ActorKey::new(RELEASE, ObjectName::new("fleet", name)));
+                history.iter().any(|it| it.started >= began)
+            };
+            assert_eq!(["other", "web"].map(has_woken), [true, false], "stages: {has_stages}");
+
+            // The Targets that an undo leaves alone send nothing, so their last deliveries must have the newest report.
+            if has_stages {
+                reporting::edit(&sim, reporting::broken(2)).await;
+                reporting::edit(&sim, reporting::replicas(1)).await;
+                assert_eq!(reporting::reason(&sim, "RolledOut"), "Complete", "{}", reporting::message(&sim));
+            }
+            change(&sim, "other", 2).await;
+            pass(Duration::from_mins(1)).await;
+            reporting::label(&sim, "p1", solar_api::names::SIMULATE_LABEL, "failing").await;
+            sim.until("web has failed", |sim| reporting::reason(sim, "Installed") == "Failed").await;
+
+            let held = json!({ "metadata": { "finalizers": ["example.com/held", solar_api::names::TARGET_FINALIZER] } });
+            sim.patch("targets", "fleet", "p1", held).await;
+            pass(Duration::from_mins(1)).await;
+            sim.delete(&format!("{}/targets/p1", test_support::scene::HERE)).await;
+            pass(Duration::from_secs(5)).await;
+            assert_eq!(
+                reporting::reason(&sim, "Installed"),
+                "UpToDate",
+                "a Target in deletion does not count"
+            );
+            sim.shut_down().await;
+        });
+    }
 }

@@ -258,5 +258,9 @@ impl Team {
         self.commit(&ENVIRONMENTS[..1], None).await;
         self.watch(60).await;
         self.require(self.is_complete(), "a commit for the canary waits for another stage");
+        self.watch(20).await;
+        if let Err(why) = crate::sleepers::check(&self.sim).await {
+            self.require(false, &why);
+        }
     }
 }

@@ -29,6 +29,7 @@ mod reports;
 mod rollouts;
 #[cfg(feature = "all-tests")]
 mod simulated;
+mod sleepers;
 mod stale;
 mod story;
 mod teams;

@@ -90,6 +90,11 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
         let Some(message) = message.downcast_mut::<Option<R::Message>>().and_then(Option::take) else {
             return false;
         };
+        let message = match self.cell.idle_memory() {
+            Some(mut memory) => R::absorb(&mut memory, &from, message),
+            None => Some(message),
+        };
+        let Some(message) = message else { return true };
         let (topic, is_urgent) = (R::topic(&message), R::is_urgent(&message));
         self.cell.inbox().push(Received { from, at: Instant::now(), message }, topic, is_urgent);
         self.wake(ReconcileReason::Message, None, 0);

@@ -237,6 +237,14 @@ impl<K, M, S> Cell<K, M, S> {
         lock(&self.memory)
     }
 
+    /// Returns the memory if all earlier messages are handled. It never waits for a reconcile.
+    pub fn idle_memory(&self) -> Option<MutexGuard<'_, S>> {
+        // In this order, because a reconcile shows its state before it takes a message.
+        let is_served = self.inbox().messages.is_empty();
+        let is_idle = is_served && self.snapshot().state == "idle";
+        is_idle.then(|| self.memory.try_lock().ok()).flatten()
+    }
+
     pub fn status(&self) -> MutexGuard<'_, ShownStatus> {
         lock(&self.status)
     }
@@ -274,6 +282,19 @@ mod tests {
         inbox.push(received("urgent", 6), "", true);
         assert_eq!(inbox.len(), 4);
         assert_eq!(drain(&mut inbox), [6, 4, 5, 3]);
+    }
+
+    #[test]
+    fn no_message_reaches_the_memory_ahead_of_an_earlier_one() {
+        let cell = Cell::new((), ShownStatus::default());
+        cell.inbox().push(received("a", 1), "", false);
+        assert!(cell.idle_memory().is_none(), "a message waits");
+        cell.snapshot().state = "running";
+        cell.inbox().pop();
+        assert!(cell.idle_memory().is_none(), "a reconcile has taken it");
+        cell.snapshot().state = "idle";
+        let held = cell.idle_memory();
+        assert!(held.is_some() && cell.idle_memory().is_none());
     }
 
     #[test]

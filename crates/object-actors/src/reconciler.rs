@@ -66,6 +66,19 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
         false
     }
 
+    /// Stores `message` in the memory if it needs no reconcile, and returns it otherwise.
+    ///
+    /// Only an idle actor with an empty inbox is asked, so messages keep their order. It runs on the sender's thread, under a
+    /// lock of the directory. So it must be quick, send no messages, and leave the result of [`Self::may_forget`] as it is.
+    fn absorb(
+        memory: &mut Self::Memory,
+        from: &KeyOf<Self>,
+        message: Self::Message,
+    ) -> Option<Self::Message> {
+        let _ = (memory, from);
+        Some(message)
+    }
+
     /// Returns how long changes are collected after a reconcile before the next one starts.
     fn debounce(app: &Self::App, key: &KeyOf<Self>) -> Duration {
         let _ = (app, key);

@@ -77,6 +77,11 @@ impl Reconciler for ReleaseKind {
         failed.map(|()| plan.wake_after.into())
     }
 
+    fn absorb(memory: &mut Self::Memory, from: &ActorKey, message: ReleaseMessage) -> Option<ReleaseMessage> {
+        let ReleaseMessage::Delivery(delivery) = message;
+        memory.core.absorb(&from.object, delivery).map(ReleaseMessage::Delivery)
+    }
+
     fn debounce(app: &App, key: &ActorKey) -> Duration {
         let usual = release::debounce(&app.cache.read(), &key.object);
         if app.starts_examples.load(Ordering::Relaxed) { usual / 10 } else { usual }

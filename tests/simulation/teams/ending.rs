@@ -179,7 +179,7 @@ impl World {
             let before = self.sim.server.resource_version();
             pass(Duration::from_mins(1)).await;
             if self.sim.server.resource_version() == before {
-                return Ok(());
+                return crate::sleepers::check(&self.sim).await;
             }
         }
         let requests = self.sim.server.requests();

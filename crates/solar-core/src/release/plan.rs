@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use solar_api::ReleaseStatus;
+use solar_api::{ReleaseStatus, RolloutPhase};
 
 use super::progress::{self, Answers, Question};
 use super::steps::{self, KeptCopies, ReleaseStep};
 use super::{CachedRelease, Resolved, as_requested, resolve, shorthand, status, versions};
 use crate::cache::Cache;
+use crate::delivery::Delivery;
 use crate::event::NewEvent;
 use crate::object::{Meta, ObjectName};
 use crate::rollout::{self, CachedRollout, Decision, Failures, Roster};
@@ -27,9 +28,17 @@ pub struct Memory {
     pub roster: Roster,
     pub(super) failures: Failures,
     kept_copies: KeptCopies,
+    /// Whether the last plan had nothing to do, and no open rollout.
+    is_at_rest: bool,
 }
 
 impl Memory {
+    /// Stores the delivery of `target` if it cannot lead to another plan, and returns it otherwise. A Target sends all its
+    /// deliveries whenever one of its Releases changes.
+    pub fn absorb(&mut self, target: &ObjectName, delivery: Delivery) -> Option<Delivery> {
+        if self.is_at_rest { self.roster.insert_repeated(target, delivery) } else { Some(delivery) }
+    }
+
     /// Returns whether it has nothing that the cache lacks.
     pub fn is_empty(&self) -> bool {
         self.roster.is_empty() && self.kept_copies.is_empty()
@@ -124,7 +133,14 @@ pub fn plan(
         release
     };
     let preparations = steps::preparations(cache, &release, &resolved);
-    Next { preparations, plan: rest(cache, &release, &resolved, situation, memory), release }
+    let plan = rest(cache, &release, &resolved, situation, memory);
+    let is_rolled_out = release.rollout.is_none()
+        || release.rollout_state().is_some_and(|it| it.phase == RolloutPhase::Complete);
+    memory.is_at_rest = is_rolled_out
+        && preparations.is_empty()
+        && memory.kept_copies.is_empty()
+        && plan.as_ref().is_ok_and(|it| it.status.is_none() && it.cleanup.is_empty());
+    Next { release, preparations, plan }
 }
 
 /// Returns the checks to delete for a Release that does not exist, and when to look again.

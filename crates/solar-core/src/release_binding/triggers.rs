@@ -72,8 +72,7 @@ impl Triggers for CachedReleaseBinding {
                 }
             }
         }
-        // The Release counts its Targets, if any of them reports or if it has stages.
-        let counts = !cache.reports.is_empty() || !cache.revisions.is_empty();
+        let counts = cache.counts_targets();
         for binding in old.iter().chain(&new).filter(|it| counts || crate::release::held::follows(cache, it))
         {
             add(to, RELEASE, &binding.release);

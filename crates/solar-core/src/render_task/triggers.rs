@@ -4,6 +4,7 @@ use crate::actor::ActorKind;
 use crate::cache::Cache;
 use crate::layout;
 use crate::protection::RELEASE_PROTECTION;
+use crate::release::RELEASE;
 use crate::render_task::{CachedRenderTask, RENDER_TASK};
 use crate::table::IndexKey;
 use crate::target::TARGET;
@@ -29,6 +30,11 @@ impl Triggers for CachedRenderTask {
         }
         for entry in old.filter(|_| new.is_none()).iter().flat_map(|gone| &gone.installs) {
             let release = entry.release();
+            // The Release may delete a revision that no task has any more.
+            let revision = entry.revision.as_deref().cloned().map(IndexKey::Revision);
+            if revision.is_some_and(|it| cache.render_tasks.count(&it) == 0) {
+                add(to, RELEASE, &release);
+            }
             let is_unbound = cache.release_bindings.count(&IndexKey::Release(release.clone())) == 0;
             if is_unbound && cache.releases.get(&release).is_some_and(|it| it.is_overlooked_by(entry)) {
                 add(to, RELEASE_PROTECTION, &release);

@@ -52,7 +52,9 @@ impl Triggers for CachedTarget {
         }
         wake_for_holds(cache, old, new, to);
         wake_rollouts_of(cache, &name, to);
-        if old.is_some_and(|it| it.suspended) != new.is_some_and(|it| it.suspended) {
+        if old.is_some_and(|it| it.suspended) != new.is_some_and(|it| it.suspended)
+            || old.zip(new).is_some_and(|(old, new)| old.labels != new.labels)
+        {
             wake_staged(cache, &name, to);
         }
         if cache.reports.get(&name).is_some() {
@@ -79,6 +81,10 @@ impl Triggers for CachedTarget {
             let key = IndexKey::Target(name.clone());
             for binding in cache.release_bindings.by(&key) {
                 add(to, RELEASE_BINDING, &binding.meta.name);
+                // A Target that is being deleted sends no deliveries, and no longer counts.
+                if cache.counts_targets() {
+                    add(to, RELEASE, &binding.release);
+                }
                 if binding.profile().is_some() {
                     add(to, PROFILE_BINDINGS, &name);
                 }

@@ -2,6 +2,7 @@
 
 mod comparison;
 mod membership;
+mod repeated;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,7 +61,7 @@ pub struct Roster {
     pub(crate) suspended: Suspended,
     /// Whether the Release has no stable revision yet.
     is_first: bool,
-    /// The Targets whose part in a batch has changed since the last update.
+    /// The Targets whose part in a batch, or whose report, has changed since the last update.
     moved: BTreeSet<ObjectName>,
     /// The Targets by stage, if the Release has valid stages.
     pub(crate) stages: Vec<Members>,
