@@ -171,6 +171,15 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
     compare("Synced", false);
 
     site.succeed(unchanged);
+    let ignored = json!([{ "kind": "*", "jsonPointers": ["/data", "/spec"] }, { "kind": "Secret" }]);
+    for (part, field, value) in
+        [("status", "sync", json!({ "status": "OutOfSync" })), ("spec", "ignoreDifferences", ignored)]
+    {
+        site.patch("applications web", &json!({ part: { field: value } }));
+        assert!(!site.shell(unchanged).status.success(), "{field}");
+        site.succeed(&site.commands()[0]);
+        site.patch("applications web", &json!({ part: { field: null } }));
+    }
     site.patch(
         "applications web",
         &json!({ "status": { "operationState": { "startedAt": "2025-01-02T00:00:00Z" } } }),

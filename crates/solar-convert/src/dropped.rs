@@ -91,13 +91,8 @@ impl List {
 }
 
 /// Returns a command that waits until `parent` no longer creates any of `children`, and fails after five minutes.
-/// While it waits, it prints the remaining children, and repeats the commands `meanwhile`, which may fail.
-pub(crate) fn until_dropped(
-    all: &[Application<'_>],
-    parent: usize,
-    children: &BTreeSet<usize>,
-    meanwhile: &[String],
-) -> String {
+/// While it waits, it prints the remaining children.
+pub(crate) fn until_dropped(all: &[Application<'_>], parent: usize, children: &BTreeSet<usize>) -> String {
     let parent = &all[parent];
     let list = List::of(parent);
     let patterns: Vec<_> =
@@ -107,10 +102,16 @@ pub(crate) fn until_dropped(
         list.command(parent),
         patterns.join(" ")
     );
+    let advice = match list {
+        List::Owners => {
+            ". If it may not delete Applications, delete it with --cascade=orphan, and apply it again"
+        }
+        _ if parent.kind == Kind::HelmRelease => ". A chart may need a higher version",
+        _ => "",
+    };
     until(
         &test,
         5,
-        &format!("{} still creates the objects above, or is not ready", parent.object.title()),
-        meanwhile,
+        &format!("{} still creates the objects above, or is not ready{advice}", parent.object.title()),
     )
 }

@@ -13,35 +13,12 @@ use crate::{File, Options, registries};
 
 /// Returns why the edit in git could uninstall a workload, each with what to do. There are no steps until this is empty.
 pub(crate) fn missing(all: &[Application<'_>], options: &Options) -> BTreeSet<String> {
-    let (mut found, mut clusters) = (BTreeSet::new(), BTreeSet::new());
-    let is_edited =
-        |it: &&Application<'_>| !it.fate.goes() && it.children.iter().any(|it| all[*it].fate.goes());
-    for parent in all.iter().filter(is_edited) {
-        clusters.insert(&*parent.home.name);
-        if parent.kind == Kind::ApplicationSet && !preserves(&parent.object.spec) {
-            found.insert(format!(
-                "{} on {} stays, and would delete the objects of each Application that leaves it. Set its \
-                 syncPolicy.preserveResourcesOnDeletion, remove the finalizers of its template, and wait until the cluster has that",
-                parent.object.title(),
-                parent.home.name
-            ));
-        }
-        let mut going = parent.children.iter().map(|it| &all[*it]).filter(|it| it.fate.goes());
-        let preserved = items(&parent.object.spec["preservedFields"]["annotations"]);
-        if parent.kind == Kind::ApplicationSet
-            && !preserved.iter().any(|it| it == SKIP_RECONCILE)
-            && let Some(child) =
-                going.find(|it| it.object.metadata["finalizers"].to_string().contains("-delete-finalizer"))
-        {
-            found.insert(format!(
-                "{} on {} stays, and could run the delete hooks of {} when that leaves it. Add {SKIP_RECONCILE} to its \
-                 preservedFields.annotations, and wait until the cluster has that",
-                parent.object.title(),
-                parent.home.name,
-                child.object.title()
-            ));
-        }
-    }
+    let losing = || all.iter().filter(|it| it.children.iter().any(|it| all[*it].fate.goes()));
+    // After an incomplete edit, a parent creates a set again, and the corrected edit prunes it.
+    let returns =
+        |it: &&Application<'_>| it.kind == Kind::ApplicationSet && !(it.fate.goes() && it.parents.is_empty());
+    let mut found: BTreeSet<_> = losing().filter(returns).flat_map(|it| dangers(all, it)).collect();
+    let clusters: BTreeSet<_> = losing().filter(|it| !it.fate.goes()).map(|it| &*it.home.name).collect();
     if !clusters.is_empty() && !options.all_clusters {
         found.insert(format!(
             "The steps remove applications from git, and protect them only on {}. Any other cluster that reads the same files \
@@ -52,10 +29,35 @@ pub(crate) fn missing(all: &[Application<'_>], options: &Options) -> BTreeSet<St
     found
 }
 
-/// Returns whether an ApplicationSet deletes its Applications without their objects.
-fn preserves(spec: &Value) -> bool {
-    spec["syncPolicy"]["preserveResourcesOnDeletion"] == true
-        && !spec.to_string().contains("resources-finalizer")
+/// Returns how the ApplicationSet `set` would harm the workload of an Application that it deletes.
+fn dangers(all: &[Application<'_>], set: &Application<'_>) -> Vec<String> {
+    let (spec, mut found) = (&set.object.spec, Vec::new());
+    if spec["syncPolicy"]["preserveResourcesOnDeletion"] != true
+        || spec.to_string().contains("resources-finalizer")
+    {
+        found.push(
+            "delete the objects of its Applications. Set its syncPolicy.preserveResourcesOnDeletion, remove the finalizers of its template"
+                .to_owned(),
+        );
+    }
+    let has_hooks = |it: &&Application<'_>| {
+        it.fate.goes() && it.object.metadata["finalizers"].to_string().contains("-delete-finalizer")
+    };
+    if !items(&spec["preservedFields"]["annotations"]).iter().any(|it| it == SKIP_RECONCILE)
+        && let Some(child) = set.children.iter().map(|it| &all[*it]).find(has_hooks)
+    {
+        found.push(format!(
+            "run the delete hooks of {}. Add {SKIP_RECONCILE} to its preservedFields.annotations",
+            child.object.title()
+        ));
+    }
+    let (title, cluster) = (set.object.title(), &set.home.name);
+    found
+        .iter()
+        .map(|it| {
+            format!("After the edit, {title} on {cluster} could {it}, and wait until the cluster has that")
+        })
+        .collect()
 }
 
 /// Returns the command that lists those of `releases` that exist, and fails if there are any. `apply` would replace them.
@@ -86,8 +88,13 @@ pub(crate) fn nothing_has_changed(all: &[Application<'_>]) -> Vec<String> {
         let fields: &[&str] = match batch.kind {
             Kind::HelmRelease => &[".metadata.generation", ".status.lastAttemptedRevision"],
             Kind::Kustomization => &[".metadata.generation", ".status.lastAppliedRevision"],
-            // Each write of the status raises the generation of an Application.
-            Kind::Application => &[".status.operationState.startedAt"],
+            // Each write of the status raises the generation of an Application. A fix by hand is out of sync, or ignored.
+            Kind::Application => &[
+                ".status.operationState.startedAt",
+                ".status.sync.status",
+                ".spec.ignoreDifferences[*].kind",
+                ".spec.ignoreDifferences[*].jsonPointers[*]",
+            ],
             Kind::ApplicationSet => {
                 commands.extend(batch.members.iter().map(|it| has_same_children(all, &all[*it])));
                 continue;
@@ -96,14 +103,18 @@ pub(crate) fn nothing_has_changed(all: &[Application<'_>]) -> Vec<String> {
         let objects = batch.members.iter().map(|it| all[*it].object);
         let cells: Vec<_> =
             objects.flat_map(|object| fields.iter().map(move |it| cell(object, it))).collect();
-        // Plain manifests as input have none of these fields.
-        if cells.iter().any(Option::is_some) {
+        // Plain manifests as input only have a spec.
+        if cells
+            .iter()
+            .zip(fields.iter().cycle())
+            .any(|(cell, field)| cell.is_some() && !field.starts_with(".spec."))
+        {
             let expected: Vec<_> = cells.iter().map(|it| it.as_deref().unwrap_or("<none>")).collect();
             let columns: Vec<_> = fields.iter().map(|it| format!("A:{it}")).collect();
             let command = format!(
                 "kubectl get {} --no-headers -o custom-columns={}",
                 batch.arguments,
-                columns.join(",")
+                word(&columns.join(","))
             );
             commands.push(prints(&command, &expected.join(" ")));
         }
@@ -120,17 +131,25 @@ fn has_same_children(all: &[Application<'_>], set: &Application<'_>) -> String {
 /// Returns a command that fails unless `command` prints the `expected` words.
 fn prints(command: &str, expected: &str) -> String {
     format!(
-        "test \"$(echo $({command}))\" = {} || (echo 'These objects have changed' >&2; exit 1)",
+        "test \"$(set -f; echo $({command}))\" = {} || (echo 'These objects have changed' >&2; exit 1)",
         word(expected)
     )
 }
 
-/// Returns what kubectl prints for a `field` below the metadata or the status.
+/// Returns what kubectl prints for a `field`, in which `[*]` stands for all items of a list.
 fn cell(object: &Object, field: &str) -> Option<String> {
-    let top = if field.starts_with(".metadata.") { &object.metadata } else { &object.status };
-    match field.split('.').skip(2).fold(top, |value, key| &value[key]) {
-        Value::Null => None,
-        Value::String(text) => Some(text.clone()),
-        other => Some(other.to_string()),
+    let mut keys = field.split('.').skip(1);
+    let mut values = vec![match keys.next()? {
+        "metadata" => &object.metadata,
+        "spec" => &object.spec,
+        _ => &object.status,
+    }];
+    for key in keys {
+        values = match key.strip_suffix("[*]") {
+            Some(list) => values.into_iter().flat_map(|it| items(&it[list])).collect(),
+            None => values.into_iter().filter_map(|it| it.get(key)).collect(),
+        };
     }
+    let text = |it: &&Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
+    (!values.is_empty()).then(|| values.iter().map(text).collect::<Vec<_>>().join(","))
 }

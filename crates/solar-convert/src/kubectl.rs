@@ -43,14 +43,10 @@ pub(crate) fn get(arguments: &str, template: &str) -> String {
     format!("kubectl get {arguments} -o go-template={}", word(template))
 }
 
-/// Returns a command that repeats `test` until it succeeds, and fails with `complaint` after so many `minutes`. In between
-/// it runs the commands `meanwhile`, which may fail.
-pub(crate) fn until(test: &str, minutes: u32, complaint: &str, meanwhile: &[String]) -> String {
-    let meanwhile: String = meanwhile.iter().flat_map(|it| [it.as_str(), " >/dev/null 2>&1; "]).collect();
+/// Returns a command that repeats `test` until it succeeds, and fails with `complaint` after so many `minutes`.
+pub(crate) fn until(test: &str, minutes: u32, complaint: &str) -> String {
     let (tries, complaint) = (minutes * 12, word(complaint));
-    format!(
-        "(for try in $(seq {tries}); do {test} && exit 0; {meanwhile}sleep 5; done; echo {complaint} >&2; exit 1)"
-    )
+    format!("(for try in $(seq {tries}); do {test} && exit 0; sleep 5; done; echo {complaint} >&2; exit 1)")
 }
 
 /// Returns the command that prints `application/NAME` for each Application that the ApplicationSet `set` owns.

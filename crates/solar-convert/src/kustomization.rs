@@ -9,7 +9,7 @@ use crate::application::{Application, Content, Fate, Kind};
 use crate::checkout::Checkouts;
 use crate::helm_release::inventory;
 use crate::input::SOURCE;
-use crate::json::{is_set, put, text, text_or};
+use crate::json::{is_set, items, put, text, text_or};
 use crate::scan::{Entry, Reader, Scan, Sign};
 use crate::{fields, overlay, sources, variables};
 
@@ -49,6 +49,10 @@ fn settings(application: &mut Application<'_>) {
     }
     if waits(spec) {
         application.helm("timeout", spec["timeout"].clone());
+    } else {
+        application
+            .release_notes
+            .push("Helm waits for its objects. If they never all become ready, set `helm.disableWait`");
     }
     let variables = &spec["postBuild"]["substitute"];
     let substitutes = is_set(variables)
@@ -65,6 +69,27 @@ fn settings(application: &mut Application<'_>) {
             application.needs_in_flux_namespace(&format!("the Secret {name} with the keys"));
         }
         application.spec["decryption"] = decryption;
+    }
+}
+
+/// Names the rules with which a Kustomization that is deleted has judged the objects of its children.
+pub(crate) fn note_lost_health_rules(all: &mut [Application<'_>]) {
+    for at in 0..all.len() {
+        let object = all[at].object;
+        if !all[at].fate.goes() {
+            continue;
+        }
+        let is_named = |kind: &&str| items(&object.spec["healthChecks"]).iter().any(|it| it["kind"] == *kind);
+        for kind in
+            items(&object.spec["healthCheckExprs"]).iter().map(|it| text(&it["kind"])).filter(is_named)
+        {
+            for child in all[at].children.clone() {
+                all[child].note(format!(
+                    "{} no longer judges its {kind}, if it has one. Copy that rule to `helm.healthCheckExprs`",
+                    object.title()
+                ));
+            }
+        }
     }
 }
 

@@ -126,6 +126,7 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
     let readers = unread::readers(&applications, &checkouts, options);
     family::decide(&mut applications, &options.accepted, &readers);
     order::translate(&mut applications);
+    kustomization::note_lost_health_rules(&mut applications);
     let moving: Vec<_> = applications.iter().filter(|it| it.fate == Fate::Moves).collect();
     let aside: Vec<_> = applications.iter().filter(|it| it.fate == Fate::SetAside).collect();
     let (mut files, names) = releases::files(&moving, &aside, options);

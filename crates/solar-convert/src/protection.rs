@@ -6,9 +6,10 @@ use crate::application::{Application, Kind};
 use crate::family::going_children;
 use crate::input::Object;
 use crate::kubectl::{annotate, arguments, batches, context, get, place, word};
+use crate::scan::Sign;
 
 /// Returns the annotation that keeps a parent of `kind` from pruning an object. An ApplicationSet has none.
-pub(crate) fn annotation(kind: Kind) -> Option<&'static str> {
+fn annotation(kind: Kind) -> Option<&'static str> {
     match kind {
         Kind::Kustomization => Some("kustomize.toolkit.fluxcd.io/prune=disabled"),
         Kind::Application => Some("argocd.argoproj.io/sync-options=Prune=false,Delete=false"),
@@ -75,6 +76,19 @@ fn of_unlisted_data(parent: &Application<'_>, flags: &str, annotation: &str) -> 
     ];
     let list = get(&arguments(parent.home, &[parent.object]), &template.concat());
     format!("found=$({list}) && echo \"$found\" | xargs -rL1 {}", annotate(flags, "").trim_end())
+}
+
+/// Returns the edit without which `parent` could undo the protection of its data. Argo CD has all options in one annotation.
+pub(crate) fn edit_in_git(parent: &Application<'_>) -> Option<String> {
+    let has_data = parent.entries.iter().any(|it| WITH_DATA.contains(&(&it.group, &it.kind)));
+    let may_have_options =
+        parent.scan.as_ref().is_none_or(|it| it.has(Sign::ArgoOptions) || it.has(Sign::Incomplete));
+    (parent.kind == Kind::Application && has_data && may_have_options).then(|| {
+        format!(
+            "In {}, add Prune=false to each Namespace, CRD and volume that has sync-options of its own",
+            parent.object.title()
+        )
+    })
 }
 
 /// Returns the commands that protect all children of each parent that loses a child. Children often share a file.

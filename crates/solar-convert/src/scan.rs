@@ -56,6 +56,7 @@ impl Entry {
 pub(crate) enum Sign {
     ArgoHook,
     ArgoWave,
+    ArgoOptions,
     HelmHook,
     Lookup,
     OwnVersion,
@@ -142,9 +143,11 @@ impl Walk<'_> {
     }
 
     fn look_for_annotations(&mut self, content: &str) {
-        for (key, sign) in
-            [("argocd.argoproj.io/hook", Sign::ArgoHook), ("argocd.argoproj.io/sync-wave", Sign::ArgoWave)]
-        {
+        for (key, sign) in [
+            ("argocd.argoproj.io/hook", Sign::ArgoHook),
+            ("argocd.argoproj.io/sync-wave", Sign::ArgoWave),
+            ("argocd.argoproj.io/sync-options", Sign::ArgoOptions),
+        ] {
             let lines = content.lines().filter(|it| !it.trim_start().starts_with('#'));
             let mut rests =
                 lines.filter_map(|it| it.split_once(key)).map(|it| it.1.trim_start_matches(['"', '\'']));

@@ -12,7 +12,7 @@ use crate::checkout::relative;
 use crate::dropped::until_dropped;
 use crate::family::{ancestors, going_children, reach};
 use crate::json::{is_set, text};
-use crate::kubectl::{Batch, annotate, arguments, batches, patch, until, word};
+use crate::kubectl::{Batch, arguments, batches, patch, until, word};
 use crate::output::{File, one_line};
 use crate::progress::STOPPED;
 use crate::{LABEL, Options, argo, guards, order, protection, slug};
@@ -45,7 +45,9 @@ pub(crate) fn write(
     let mut staying: Vec<_> = above.difference(&going).copied().collect();
     staying.sort_by_key(|it| ancestors(all, *it).len());
     let namespace = word(&options.namespace);
-    let folder = format!("-R -f {} -n {namespace}", word(&relative(&options.directory, &options.output)));
+    // With a shared set, `apply --prune` of one output would delete the Releases of another.
+    let output = relative(&options.directory, &options.output);
+    let folder = format!("-R -f {} -n {namespace} --name {}", word(&output), slug(&output, 40));
     let push = word(options.push.as_deref().unwrap_or("oci://REGISTRY/PATH"));
     let targets: BTreeSet<_> = all.iter().filter(|it| it.fate == Fate::Moves).map(|it| &it.target).collect();
     let labels = targets.iter().map(|it| {
@@ -117,7 +119,10 @@ fn stop(all: &[Application<'_>], batch: &Batch, above: &BTreeSet<usize>) -> Stri
     // Nothing suspends an ApplicationSet. The same command stops its children, so that a second run notices the deletion.
     let arguments = &batch.arguments;
     let mut parts = vec![
-        format!("(set -C; kubectl get {arguments} -o yaml > {}.saved)", slug(arguments, 63)),
+        format!(
+            "(echo --- && kubectl get {arguments} --ignore-not-found -o yaml) >> {}.saved",
+            slug(arguments, 63)
+        ),
         batch.delete(),
     ];
     let children = batch.members.iter().flat_map(|it| &all[*it].children).copied();
@@ -145,6 +150,11 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
         if !children.is_empty() {
             let edit =
                 format!("From {}{}, remove {children}", parent.object.title(), path.unwrap_or_default());
+            edits.entry(edit).or_default().insert(&parent.home.name);
+        }
+    }
+    for parent in staying.iter().map(|it| &all[*it]) {
+        if let Some(edit) = protection::edit_in_git(parent) {
             edits.entry(edit).or_default().insert(&parent.home.name);
         }
     }
@@ -196,7 +206,7 @@ fn resume(all: &[Application<'_>], at: usize, above: &BTreeSet<usize>, options: 
     // Argo CD also compares while it does not sync, and a sync would start the stopped children again.
     let children = going_children(all, at);
     if parent.kind == Kind::Application && !children.is_empty() {
-        parts.push(until_dropped(all, at, &children, &[]));
+        parts.push(until_dropped(all, at, &children));
     }
     parts.push(patch(&own, &content));
     let hint = || advice(&format!("Wait until the source of {title} on {context} has your edit. Then:"));
@@ -215,7 +225,7 @@ fn until_fetched(all: &[Application<'_>], at: usize, options: &Options) -> Vec<S
         fetched.field
     );
     let complaint = format!(
-        "{} lacks the commit of your checkout. Push or pull. If it is pinned, move that pin on the cluster",
+        "{} lacks the commit of your checkout, or cannot read it. Push or pull. If it is pinned, move that pin on the cluster",
         fetched.object.title()
     );
     // The edit may also be in the parent's own spec, which its ancestors deliver.
@@ -223,8 +233,12 @@ fn until_fetched(all: &[Application<'_>], at: usize, options: &Options) -> Vec<S
     let needs_commit = !going_children(all, at).is_empty()
         && !fetched.commit.is_empty()
         && ancestors(all, at).iter().all(is_here);
-    let is_new = needs_commit.then(|| format!("test {commit} != {}", word(&fetched.commit)));
-    is_new.into_iter().chain([until(&test, 15, &complaint, &[])]).collect()
+    let is_new = needs_commit.then(|| {
+        let complaint =
+            "Commit and push the edit first. If it is not in this repository, push an empty commit";
+        format!("(test {commit} != {} || ! echo '{complaint}' >&2)", word(&fetched.commit))
+    });
+    is_new.into_iter().chain([until(&test, 15, &complaint)]).collect()
 }
 
 /// Returns the line that deletes `batch`, once no parent that stays would create it again, directly or not.
@@ -238,15 +252,9 @@ fn delete(all: &[Application<'_>], batch: &Batch) -> String {
     }
     let mut parts = Vec::new();
     for (parent, children) in dropped {
-        // After an incomplete edit, the parent creates an ApplicationSet again, and must not prune it later.
-        let sets = batches(all, children.iter().copied().filter(|it| all[*it].kind == Kind::ApplicationSet));
-        let protect = |it: &Batch| Some(annotate(&it.arguments, protection::annotation(all[parent].kind)?));
-        parts.push(until_dropped(
-            all,
-            parent,
-            &children,
-            &sets.iter().filter_map(protect).collect::<Vec<_>>(),
-        ));
+        parts.push(until_dropped(all, parent, &children));
+        // After an incomplete edit, the parent has created an ApplicationSet again.
+        let sets = batches(all, children.into_iter().filter(|it| all[*it].kind == Kind::ApplicationSet));
         parts.extend(sets.iter().map(Batch::delete));
     }
     parts.push(batch.delete());

@@ -153,7 +153,12 @@ fn a_parent_with_namespaces_stays_and_is_kept_from_pruning_them() {
     let objects = vec![parent, application("shop", json!({}), json!({}))];
     let outcome = Outcome::of(
         &[("prod", objects)],
-        &[CHART, ("shop/templates/a.yaml", ""), ("root/Chart.yaml", "name: root")],
+        &[
+            CHART,
+            ("shop/templates/a.yaml", ""),
+            ("root/Chart.yaml", "name: root"),
+            ("root/templates/a.yaml", "argocd.argoproj.io/sync-options: Replace=true"),
+        ],
     );
     outcome.assert_aside("root", "would deliver them a second time");
     outcome.assert_says(&[
@@ -162,6 +167,7 @@ fn a_parent_with_namespaces_stays_and_is_kept_from_pruning_them() {
         "Prune=false,Delete=false",
         "annotate applications.argoproj.io shop ",
         "patch applications.argoproj.io shop ",
+        "In Application flux-system/root, add Prune=false",
         "Resume the parents",
         "{{if not .requiresPruning}}",
         "grep -Fx -e flux-system_shop_argoproj.io_Application ",

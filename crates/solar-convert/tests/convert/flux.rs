@@ -169,7 +169,7 @@ fn parents_stop_first_and_resume_last_and_no_helm_release_is_delivered_twice() {
         "patch helmreleases.helm.toolkit.fluxcd.io web ",
         "--wait",
         "From Kustomization flux-system/root in root, remove Kustomization flux-system/web (prod)",
-        r#"rev-parse HEAD)" != c0ffee && (for try"#,
+        r#"rev-parse HEAD)" != c0ffee || ! echo 'Commit and push"#,
         "kubectl get gitrepositories",
         r#"-o jsonpath={.status.artifact.revision} | grep -F "$head""#,
         r#""spec":{"suspend":null}"#,
@@ -353,4 +353,24 @@ fn what_is_found_in_a_parent_that_is_left_out_is_printed() {
         "Kustomization flux-system/root\n",
     ]);
     assert!(!outcome.report.contains("Its overlay") && !outcome.report.contains("Add it"));
+}
+
+#[test]
+fn the_report_names_what_is_no_longer_awaited_and_what_is_awaited_now() {
+    let checks = json!({
+        "healthChecks": [{ "kind": "Pool", "name": "a" }],
+        "healthCheckExprs": [{ "apiVersion": "example.com/v1", "kind": "Pool", "current": "status.ok" }],
+    });
+    let objects = [
+        kustomization("root", json!({}), &["apps_kustomize.toolkit.fluxcd.io_Kustomization"]),
+        kustomization("apps", checks, &[WEB]),
+        helm_release("web", json!({})),
+        kustomization("plain", json!({}), &["a__ConfigMap"]),
+    ];
+    let files = ["root/a.yaml", "apps/a.yaml", "plain/a.yaml"].map(|it| (it, CONFIG_MAP));
+    Outcome::of(&[("prod", cluster(&objects))], &files).assert_says(&[
+        "set `helm.disableWait`:\n      plain\n",
+        "Kustomization flux-system/apps no longer judges its Pool",
+        ":\n      web\n",
+    ]);
 }

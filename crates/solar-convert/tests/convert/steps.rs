@@ -79,16 +79,18 @@ fn below_two_parents_a_child_is_protected_first_and_is_only_deleted_once_nothing
 }
 
 #[test]
-fn a_set_that_its_parent_creates_again_is_protected_and_is_deleted_without_its_applications() {
-    let root = kustomization("root", json!({}), &["all_argoproj.io_ApplicationSet"]);
-    let mut shop = application("shop", json!({}), json!({}));
-    shop["metadata"]["ownerReferences"] = json!([{ "kind": "ApplicationSet", "name": "all" }]);
-    let objects = cluster(&[root, object("ApplicationSet", "all", json!({})), shop]);
-    Outcome::of(&[("prod", objects)], &[ROOT, ("shop/a.yaml", CONFIG_MAP)]).assert_says(&[
+fn a_set_that_its_parent_could_create_again_must_preserve_the_objects_and_is_deleted_once_more() {
+    let with_set = |spec: Value| {
+        let root = kustomization("root", json!({}), &["all_argoproj.io_ApplicationSet"]);
+        let mut shop = application("shop", json!({}), json!({}));
+        shop["metadata"]["ownerReferences"] = json!([{ "kind": "ApplicationSet", "name": "all" }]);
+        let objects = cluster(&[root, object("ApplicationSet", "all", spec), shop]);
+        Outcome::of(&[("prod", objects)], &[ROOT, ("shop/a.yaml", CONFIG_MAP)])
+    };
+    with_set(json!({})).assert_says(&["no steps yet", "preserveResourcesOnDeletion"]);
+    with_set(json!({ "syncPolicy": { "preserveResourcesOnDeletion": true } })).assert_says(&[
         "Delete the old objects",
         "-e flux-system_all_argoproj.io_ApplicationSet ",
-        "exit 0; kubectl annotate applicationsets.argoproj.io all ",
-        "prune=disabled",
         "exit 1) && left=$(kubectl get applicationsets.argoproj.io all ",
         "--cascade=orphan && left=$(kubectl get applications.argoproj.io shop ",
     ]);
@@ -165,6 +167,10 @@ fn a_run_after_a_move_needs_another_output() {
     let files = [("fleet/releases/web.yaml", &*first.files["releases/web.yaml"])];
     let why = Outcome::attempt(&options(), &[("prod", cluster(&[moved]))], &files).err().unwrap();
     assert!(why.contains("fleet/releases/web.yaml has moved in already"), "{why}");
+    let mut options = options();
+    options.output = "/repo/fleet-2".into();
+    Outcome::with(&options, &[("prod", cluster(&[helm_release("db", json!({}))]))], &files)
+        .assert_says(&["apply -R -f fleet-2 -n fleet --name fleet-2 "]);
 }
 
 #[test]
