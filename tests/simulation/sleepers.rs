@@ -11,7 +11,7 @@ use test_support::scene::pass;
 
 const KINDS: [&str; 4] = ["Release", "ReleaseRevision", "ComponentVersion", "RolloutCheck"];
 
-/// Wakes all Releases of a fleet that is at rest, and checks that their fresh decisions change nothing.
+/// Wakes all Releases of a quiet fleet, and checks that their fresh decisions change nothing.
 pub async fn check(sim: &Simulation) -> Result<(), String> {
     let objects = || KINDS.into_iter().flat_map(|kind| sim.server.objects(kind)).collect::<Vec<_>>();
     let before = objects();
