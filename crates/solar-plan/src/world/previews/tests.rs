@@ -390,6 +390,14 @@ fn only_the_targets_that_an_edit_reaches_are_decided_again() {
             json!({ "spec": { "chart": chart, "targetSelector": { "matchLabels": labels } } }),
         );
     }
+    let (version, resources) = (
+        key("ComponentVersion", "app"),
+        |tag| json!({ "chart": { "repository": "r.example/app", "tag": tag } }),
+    );
+    let entrypoint = json!({ "resourceName": "chart", "type": "helm" });
+    let spec = json!({ "componentRef": { "name": "app" }, "tag": "1.0.0", "resources": resources("1.0.0"), "entrypoint": entrypoint });
+    old.insert(version, json!({ "spec": spec }));
+    old.get_mut(&key("Release", "b")).unwrap()["spec"] = json!({ "componentVersionRef": { "name": "app" }, "targetSelector": { "matchLabels": { "site": "b" } } });
     // A cluster has the objects with the defaults of their CRDs, and the files lack these.
     let mut stored = old.clone();
     for ((kind, ..), object) in &mut stored {
@@ -401,6 +409,7 @@ fn only_the_targets_that_an_edit_reaches_are_decided_again() {
         (key("Release", "a"), ["metadata", "annotations"], commit, &["a", "b"][..]),
         (key("Release", "a"), ["spec", "values"], json!({ "size": 1 }), &["b"]),
         (key("Release", "a"), ["spec", "targetSelector"], json!({}), &[]),
+        (version, ["spec", "resources"], resources("1.0.1"), &["a"]),
         (key("Target", "a"), ["spec", "userdata"], json!({ "size": 1 }), &["b"]),
         (key("Target", "a"), ["spec", "formerNames"], json!(["b"]), &[]),
         (registry, ["spec", "hostname"], json!("other.example"), &[]),
