@@ -288,3 +288,33 @@ fn a_set_that_is_deleted_must_have_no_new_application() {
     site.generate("new");
     assert!(!site.shell(&unchanged).status.success());
 }
+
+#[test]
+fn no_registry_is_replaced_and_no_host_gets_a_second_one() {
+    let Some(site) = Site::start(&["application-crd.yaml"]) else { return };
+    let crds = concat!(env!("CARGO_MANIFEST_DIR"), "/crds");
+    site.succeed(&format!("kubectl create namespace fleet && kubectl apply --server-side -f '{crds}'"));
+    site.create(&application("web"));
+    let report = site.convert().1;
+    let check =
+        report.lines().filter_map(|it| it.strip_prefix("  $ ")).find(|it| it.contains("registries.yaml"));
+    let check = check.unwrap_or_else(|| panic!("{report}"));
+    test_bed::wait_until("the check passes", || site.shell(check).status.success()).unwrap();
+    for (name, host, listed) in [
+        ("other", "other.example.com", ""),
+        ("own", "registry.example.com", "registry.example.com"),
+        (
+            "registry-example-com",
+            "third.example.com",
+            "registry.solar.opendefense.cloud/registry-example-com",
+        ),
+    ] {
+        let mut registry =
+            object("solar.opendefense.cloud/v1alpha1", "Registry", name, json!({ "hostname": host }));
+        registry["metadata"]["namespace"] = json!("fleet");
+        site.create(&registry);
+        let output = site.shell(check);
+        assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), listed);
+        assert_eq!(output.status.success(), listed.is_empty(), "{output:?}");
+    }
+}

@@ -146,16 +146,25 @@ fn settings(application: &mut Application<'_>) {
     application.helm("takeOwnership", true);
     let automated = automated(spec);
     let mut prunes = automated.is_some_and(|it| it["prune"] == true);
-    if automated.is_none() && object.status["sync"]["status"] == "OutOfSync" {
-        application
-            .set_aside("It is out of sync, and the Release would apply the pending changes. Sync it first");
-    } else if automated.is_none() {
-        application
+    match (automated, text(&object.status["sync"]["status"])) {
+        (None, "OutOfSync") => application
+            .set_aside("It is out of sync, and the Release would apply the pending changes. Sync it first"),
+        (None, "Unknown") => application.set_aside(
+            "Argo CD cannot compare it, so the Release may apply pending changes. Repair and sync it first",
+        ),
+        (None, _) => application
             .release_notes
-            .push("It was synced by hand. The Release delivers each change that you apply");
-    } else if object.status["sync"]["status"] == "OutOfSync" {
-        let what = "It is out of sync. The Release undoes the changes on the cluster, which may restart Pods";
-        application.doubts.insert(what.to_owned());
+            .push("It was synced by hand. The Release delivers each change that you apply"),
+        (Some(_), "OutOfSync") => {
+            let what =
+                "It is out of sync. The Release undoes the changes on the cluster, which may restart Pods";
+            application.doubts.insert(what.to_owned());
+        }
+        (Some(_), "Unknown") => {
+            let what = "Argo CD cannot compare it, so the cluster may run something older than the Release";
+            application.doubts.insert(what.to_owned());
+        }
+        (Some(_), _) => {}
     }
     for option in items(&policy["syncOptions"]).iter().map(text) {
         match option.split_once('=').unwrap_or((option, "")) {

@@ -8,7 +8,7 @@ use crate::application::{Application, Kind};
 use crate::checkout::relative;
 use crate::input::Object;
 use crate::json::items;
-use crate::kubectl::{SKIP_RECONCILE, batches, owned_by, word};
+use crate::kubectl::{SKIP_RECONCILE, batches, get, owned_by, word};
 use crate::{File, Options, registries};
 
 /// Returns why the edit in git could uninstall a workload, each with what to do. There are no steps until this is empty.
@@ -68,10 +68,19 @@ pub(crate) fn names_are_free(releases: &[String], options: &Options) -> Option<S
 }
 
 /// The same for the Registries and their bindings among the `files`. It reads their file, which the user may edit.
+/// It also lists each host that has a Registry, because a second one with other pull settings would block its Targets.
 pub(crate) fn registries_are_free(files: &[File], options: &Options) -> Option<String> {
     let file = files.iter().find(|it| it.path.as_os_str() == registries::FILE)?;
     let path = word(&relative(&options.directory, &options.output.join(&file.path)));
-    Some(format!("test ! -e {path} || {}", are_missing(&format!("-f {path}"))))
+    let host = "{{with .spec.hostname}}{{println .}}{{end}}";
+    let stored = format!("registries.solar.opendefense.cloud -n {}", word(&options.namespace));
+    Some(format!(
+        "test ! -e {path} || ({} && new=$(kubectl annotate --local -f {path} none- -o go-template={}) && old=$({}) && \
+         ! printf %s \"$old\" | grep -Fx -e \"$new\")",
+        are_missing(&format!("-f {path}")),
+        word(host),
+        get(&stored, &["{{range .items}}", host, "{{end}}"].concat())
+    ))
 }
 
 fn are_missing(arguments: &str) -> String {

@@ -95,6 +95,13 @@ impl Cluster {
         if documents.iter().all(Value::is_null) {
             return Err(cut_off("it is empty"));
         }
+        if documents.iter().all(|it| it.is_null() || it["items"].as_array().is_some_and(Vec::is_empty)) {
+            return Err(
+                "its list is empty. kubectl also writes that if it lacks a permission: save it again, \
+                        or leave the file out"
+                    .to_owned(),
+            );
+        }
         if !content.ends_with(['\n', '}']) {
             return Err(cut_off("its last line has no end"));
         }

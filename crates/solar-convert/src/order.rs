@@ -12,19 +12,19 @@ use crate::kustomization::waits;
 /// The most entries of `spec.dependsOn`.
 const MAX_DEPENDENCIES: usize = 64;
 
-/// Returns the indexes of the applications in each application's `dependsOn`.
-pub(crate) fn dependencies(all: &[Application<'_>]) -> Vec<Vec<usize>> {
+/// Returns the indexes of the applications that each application names in the list `field` of its spec.
+pub(crate) fn named_in(all: &[Application<'_>], field: &str) -> Vec<Vec<usize>> {
     let index: BTreeMap<_, _> = all
         .iter()
         .enumerate()
-        .map(|(at, it)| ((&*it.home.name, it.kind, &*it.object.namespace, &*it.object.name), at))
+        .map(|(at, it)| ((&*it.home.name, &*it.object.kind, &*it.object.namespace, &*it.object.name), at))
         .collect();
     let of = |it: &Application<'_>| {
-        let named = items(&it.object.spec["dependsOn"]).iter();
+        let named = items(&it.object.spec[field]).iter();
         let keys = named.map(|other| {
             (
                 &*it.home.name,
-                it.kind,
+                text_or(&other["kind"], &it.object.kind),
                 text_or(&other["namespace"], &it.object.namespace),
                 text(&other["name"]),
             )
@@ -36,7 +36,7 @@ pub(crate) fn dependencies(all: &[Application<'_>]) -> Vec<Vec<usize>> {
 
 /// Gives each Release the dependencies of its application, and of that application's ancestors.
 pub(crate) fn translate(all: &mut [Application<'_>]) {
-    let named = dependencies(all);
+    let named = named_in(all, "dependsOn");
     for at in 0..all.len() {
         let above = ancestors(all, at);
         // A Kustomization without a Release stands for what it has waited for.

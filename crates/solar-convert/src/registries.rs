@@ -15,7 +15,7 @@ pub(crate) const FILE: &str = "registries.yaml";
 pub(crate) fn files(moving: &[&Application<'_>], options: &Options) -> Vec<File> {
     let own = options.push.as_deref().map(sources::registry).unwrap_or_default();
     let mut hosts = BTreeMap::<_, (Value, BTreeSet<&String>)>::new();
-    let mut comments = BTreeSet::from(["Remove each Registry whose host already has one.".to_owned()]);
+    let mut comments = BTreeSet::new();
     for application in moving {
         let Some(spec) = application.registry.as_ref().filter(|it| it["hostname"] != own["hostname"]) else {
             continue;

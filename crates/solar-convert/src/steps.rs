@@ -63,7 +63,7 @@ pub(crate) fn write(
             guards::names_are_free(releases, options).iter().map(|it| command(it)).collect(),
         ),
         (
-            "Check that no Registry or RegistryBinding has one of the new names. Remove each listed one from the file, and delete the file if it is empty then",
+            "Check that no Registry or RegistryBinding has one of the new names or hosts. Remove each listed one from the file, let the remaining bindings name your own Registries, and delete the file if it is empty then",
             guards::registries_are_free(files, options).iter().map(|it| command(it)).collect(),
         ),
         ("Label the Targets, which `connect` has created", labels.collect()),
@@ -162,11 +162,13 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
         let edit = format!("From any script or pipeline that applies it, remove {}", root.object.title());
         edits.entry(edit).or_default().insert(&root.home.name);
     }
-    for (waiting, named) in all.iter().zip(order::dependencies(all)).filter(|it| !it.0.fate.goes()) {
-        let named = gone(&mut named.iter());
-        if !named.is_empty() {
-            let edit = format!("From dependsOn of {}, remove {named}", waiting.object.title());
-            edits.entry(edit).or_default().insert(&waiting.home.name);
+    for field in ["dependsOn", "healthChecks"] {
+        for (waiting, named) in all.iter().zip(order::named_in(all, field)).filter(|it| !it.0.fate.goes()) {
+            let named = gone(&mut named.iter());
+            if !named.is_empty() {
+                let edit = format!("From {field} of {}, remove {named}", waiting.object.title());
+                edits.entry(edit).or_default().insert(&waiting.home.name);
+            }
         }
     }
     edits

@@ -118,10 +118,13 @@ fn subfolders_stay_out_unless_argo_cd_has_read_them() {
 
 #[test]
 fn changes_on_the_cluster_that_argo_cd_has_left_alone_are_named() {
-    let mut shop = application("shop", json!({}), json!({ "syncPolicy": { "automated": {} } }));
-    shop["status"] = json!({ "sync": { "status": "OutOfSync" } });
-    Outcome::of(&[("prod", vec![shop])], &[("shop/a.yaml", CONFIG_MAP)])
-        .assert_says(&["It is out of sync", "1 converted"]);
+    for (state, what) in [("OutOfSync", "It is out of sync"), ("Unknown", "Argo CD cannot compare it")] {
+        for (policy, count) in [(json!({ "automated": {} }), "1 converted"), (json!({}), "1 set aside")] {
+            let mut shop = application("shop", json!({}), json!({ "syncPolicy": policy }));
+            shop["status"] = json!({ "sync": { "status": state } });
+            Outcome::of(&[("prod", vec![shop])], &[("shop/a.yaml", CONFIG_MAP)]).assert_says(&[what, count]);
+        }
+    }
 }
 
 #[test]

@@ -18,6 +18,16 @@ fn a_saved_list_is_refused_wherever_it_is_cut_off() {
 }
 
 #[test]
+fn the_empty_list_that_kubectl_prints_without_a_permission_is_refused() {
+    for list in [
+        "apiVersion: v1\nitems: []\nkind: List\nmetadata:\n  resourceVersion: \"\"\n",
+        r#"{"apiVersion": "v1", "items": [], "kind": "List"}"#,
+    ] {
+        assert!(Cluster::new("prod").add_file(list).unwrap_err().contains("lacks a permission"), "{list}");
+    }
+}
+
+#[test]
 fn a_stream_of_saved_objects_is_refused_if_it_is_cut_off_before_the_last_status() {
     let start = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata:\n  name: web\n  uid: a\n\
                  spec:\n  values:\n    a: 1\n    b: |\n      text\nstatus:\n";

@@ -96,6 +96,17 @@ fn a_set_that_its_parent_could_create_again_must_preserve_the_objects_and_is_del
     ]);
 }
 
+#[test]
+fn a_kustomization_that_stays_must_not_check_the_health_of_what_is_deleted() {
+    let checks = [("HelmRelease", "web"), ("Deployment", "db")]
+        .map(|(kind, name)| json!({ "kind": kind, "name": name }));
+    let root = kustomization("root", json!({ "healthChecks": checks }), &[WEB, DB]);
+    let objects = cluster(&[root, helm_release("web", json!({})), helm_release("db", json!({}))]);
+    Outcome::of(&[("prod", objects)], &[ROOT]).assert_says(&[
+        "From healthChecks of Kustomization flux-system/root, remove HelmRelease flux-system/web (prod)",
+    ]);
+}
+
 /// Applies a JSON merge patch.
 fn merge(target: &mut Value, patch: &Value) {
     match patch.as_object() {
