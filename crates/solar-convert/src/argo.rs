@@ -13,6 +13,9 @@ use crate::scan::{Entry, KUSTOMIZATIONS, Reader, Scan, Sign};
 use crate::{Options, fields, overlay, parameters, sources};
 
 const HOOKS: &str = "It has hooks of Argo CD, which Helm would install as ordinary objects. Annotate them with helm.sh/hook instead";
+const UNREAD_HOOKS: &str =
+    "It has run hooks. Check that all have the annotation helm.sh/hook, because Helm ignores that of Argo CD";
+const FOLDED: &str = "Flux prints the objects of its chart again, so folded text (`>`) with indented lines may gain empty lines";
 const FIRST: &str = "For Helm this is a first installation, so the install hooks of the chart run";
 
 /// Returns the sources of an Application. `sources` has precedence.
@@ -61,8 +64,9 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
         application.registry = Some(sources::registry(&url));
         application.may_restart = true;
         application.note("Its chart was not read. Hooks of Argo CD in it would be installed as ordinary objects, and `lookup` starts to find objects");
+        application.note(FOLDED);
         if ran_hooks {
-            application.set_aside("It has run hooks. Check that all have the annotation helm.sh/hook, because Helm ignores that of Argo CD");
+            application.set_aside(UNREAD_HOOKS);
         }
         return chart(application, checkouts, source, None);
     }
@@ -75,6 +79,15 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
         let scan = checkouts.scan(&root, &folder, Reader::Chart, &[]);
         application.may_restart = scan.has(Sign::OwnVersion) || scan.has(Sign::Incomplete);
         chart(application, checkouts, source, Some((&root, &folder)));
+        if scan.has(Sign::FoldedText) || scan.has(Sign::Incomplete) {
+            application.note(FOLDED);
+        }
+        if scan.has(Sign::NullDefault) && application.values_files.contains(&folder.join("values.yaml")) {
+            application.note(
+                "It passes the chart's own values.yaml, in which some keys are null. Helm 3 drops them, and Helm 4 in Flux keeps them. \
+                 If Argo CD has Helm 3, remove these keys first",
+            );
+        }
         application.content = Some(Content::Chart(folder));
         scan
     } else {
@@ -106,8 +119,10 @@ fn root(application: &mut Application<'_>, checkouts: &Checkouts<'_>, at: usize)
 }
 
 fn judge(application: &mut Application<'_>, scan: &Scan, ran_hooks: bool) {
-    if scan.has(Sign::ArgoHook) || ran_hooks && scan.has(Sign::Incomplete) {
+    if scan.has(Sign::ArgoHook) {
         application.set_aside(HOOKS);
+    } else if ran_hooks && scan.has(Sign::Incomplete) {
+        application.set_aside(UNREAD_HOOKS);
     } else if scan.has(Sign::Incomplete) {
         application.note("A dependency or a base was not read. Hooks of Argo CD in it would be installed as ordinary objects");
     }

@@ -60,6 +60,10 @@ pub(crate) enum Sign {
     HelmHook,
     Lookup,
     OwnVersion,
+    /// A template has a block that starts with `>`.
+    FoldedText,
+    /// A key in `values.yaml` is null.
+    NullDefault,
     /// A file that Argo CD evaluates, or that changes the settings of its Application.
     ArgoProgram,
     /// `build` would read other files of this plain folder than the old tool.
@@ -170,10 +174,13 @@ impl Walk<'_> {
                 self.look_for_annotations(&content);
                 self.sign_if(content.contains("lookup \""), Sign::Lookup);
                 self.sign_if(content.contains("Chart.Version"), Sign::OwnVersion);
-                if name == "Chart.yaml" {
-                    self.dependencies(folder, &content);
-                } else {
-                    self.template(&content);
+                match &*name {
+                    "Chart.yaml" => self.dependencies(folder, &content),
+                    "values.yaml" if !folder.ends_with("templates") => {
+                        let values = documents(&content).unwrap_or_default();
+                        self.sign_if(values.iter().any(has_null), Sign::NullDefault);
+                    }
+                    _ => self.template(&content),
                 }
             }
         }
@@ -193,6 +200,8 @@ impl Walk<'_> {
 
     /// Finds the kinds in a template, which is no YAML yet.
     fn template(&mut self, content: &str) {
+        let folds = |line: &str| [" >", " >-", " >+"].iter().any(|it| line.trim_end().ends_with(it));
+        self.sign_if(content.lines().any(folds), Sign::FoldedText);
         let mut group = "";
         for (key, value) in content.lines().filter_map(|it| it.split_once(':')) {
             let value = value.trim().trim_matches(['"', '\'']);
@@ -345,6 +354,10 @@ impl Walk<'_> {
             }
         }
     }
+}
+
+fn has_null(values: &Value) -> bool {
+    values.as_object().is_some_and(|map| map.values().any(|it| it.is_null() || has_null(it)))
 }
 
 /// Returns whether the labels or annotations in `metadata` turn the substitution off.

@@ -10,6 +10,7 @@ pub fn application(name: &str, source: Value, more: Value) -> Value {
 }
 
 pub const CHART: (&str, &str) = ("shop/Chart.yaml", "name: shop");
+const WITH_DEPENDENCY: (&str, &str) = (CHART.0, "dependencies: [{repository: 'https://charts.example.com'}]");
 
 #[test]
 fn the_applications_of_a_set_become_one_release_whose_values_still_win_over_its_files() {
@@ -90,6 +91,31 @@ fn what_only_argo_cd_can_do_sets_an_application_aside() {
         ),
     ] {
         Outcome::of(&[("prod", vec![application("shop", source, more)])], &files).assert_aside("shop", why);
+    }
+}
+
+#[test]
+fn a_hook_that_has_run_may_be_one_of_helm_if_a_dependency_was_not_read() {
+    let mut shop = application("shop", json!({}), json!({}));
+    shop["status"]["operationState"]["syncResult"]["resources"] = json!([{ "hookType": "PreSync" }]);
+    Outcome::of(&[("prod", vec![shop])], &[WITH_DEPENDENCY, ("shop/templates/a.yaml", CONFIG_MAP)])
+        .assert_aside("shop", "It has run hooks. Check");
+}
+
+#[test]
+fn what_flux_renders_in_another_way_is_named() {
+    let (own, nulls) = (json!(["values.yaml"]), "a:\n  b:\n");
+    for (chart, template, values, listed, expected) in [
+        (CHART, "a: |\n  b", "a: >\n  b", &own, [false, false]),
+        (CHART, "a: >-\r\n  b", "a: 1", &own, [true, false]),
+        (WITH_DEPENDENCY, "a: b", "a: 1", &own, [true, false]),
+        (CHART, "a: b", nulls, &own, [false, true]),
+        (CHART, "a: b", nulls, &json!([]), [false, false]),
+    ] {
+        let shop = application("shop", json!({ "helm": { "valueFiles": listed } }), json!({}));
+        let files = [chart, ("shop/templates/a.yaml", template), ("shop/values.yaml", values)];
+        let report = Outcome::of(&[("prod", vec![shop])], &files).report;
+        assert_eq!(["folded text", "keys are null"].map(|it| report.contains(it)), expected, "{report}");
     }
 }
 
