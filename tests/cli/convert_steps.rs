@@ -156,7 +156,7 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
     site.create(&web);
     site.succeed("kubectl create namespace shop");
     let commands = site.commands();
-    let [unchanged, stops @ .., resume, delete] = &commands[..] else { panic!("{commands:?}") };
+    let [same_parent, unchanged, stops @ .., resume, delete] = &commands[..] else { panic!("{commands:?}") };
     site.assert_waits(delete, "");
     let compare = |state: &str, is_dropped: bool| {
         let child = json!({
@@ -168,7 +168,9 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
             &json!({ "status": { "sync": { "status": state }, "resources": resources } }),
         );
     };
+    site.succeed(same_parent);
     compare("Synced", false);
+    assert!(!site.shell(same_parent).status.success());
 
     site.succeed(unchanged);
     let ignored = json!([{ "kind": "*", "jsonPointers": ["/data", "/spec"] }, { "kind": "Secret" }]);
@@ -177,9 +179,16 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
     {
         site.patch("applications web", &json!({ part: { field: value } }));
         assert!(!site.shell(unchanged).status.success(), "{field}");
-        site.succeed(&site.commands()[0]);
+        site.succeed(&site.commands()[1]);
         site.patch("applications web", &json!({ part: { field: null } }));
     }
+    site.patch(
+        "applications web",
+        &json!({ "spec": { "syncPolicy": { "automated": { "selfHeal": true } } } }),
+    );
+    assert!(!site.shell(unchanged).status.success());
+    let unchanged = &site.commands()[1];
+    site.succeed(unchanged);
     site.patch(
         "applications web",
         &json!({ "status": { "operationState": { "startedAt": "2025-01-02T00:00:00Z" } } }),
@@ -260,6 +269,38 @@ fn a_kustomization_must_have_applied_all_its_objects() {
 }
 
 #[test]
+fn a_parent_must_be_as_it_was_read_and_must_no_longer_wait_for_what_is_deleted() {
+    let Some(site) = Site::start(&["application-crd.yaml", "kustomize-controller-crds"]) else { return };
+    let spec = json!({
+        "interval": "1m", "prune": true, "sourceRef": { "kind": "GitRepository", "name": "git" },
+        "healthChecks": [{ "kind": "Application", "name": "web" }],
+    });
+    let root = object("kustomize.toolkit.fluxcd.io/v1", "Kustomization", "root", spec);
+    site.create(&root);
+    let mut web = application("web");
+    web["metadata"]["labels"] = labels("kustomize");
+    site.create(&web);
+    let set_status =
+        |status| site.patch("kustomizations root --subresource status", &json!({ "status": status }));
+    let unchanged = site.commands().remove(0);
+    site.succeed(&unchanged);
+    set_status(json!({ "lastAttemptedRevision": "main@sha1:c0ffee" }));
+    assert!(!site.shell(&unchanged).status.success(), "a commit that is not healthy yet");
+    site.succeed("kubectl delete kustomizations root");
+    site.create(&root);
+    assert!(!site.shell(&unchanged).status.success(), "another object");
+
+    let delete = site.up_to_deletion();
+    set_status(json!({ "inventory": { "entries": [] } }));
+    site.set_condition("kustomizations root", ["Ready", "True", "ReconciliationSucceeded"]);
+    let output = site.shell(&delete);
+    assert!(!output.status.success() && output.stdout == b"Application default/web\n", "{output:?}");
+    site.patch("kustomizations root", &json!({ "spec": { "healthChecks": null } }));
+    site.succeed(&delete);
+    assert_eq!(site.succeed("kubectl get applications -o name"), "");
+}
+
+#[test]
 fn a_helm_release_without_an_inventory_must_have_dropped_its_child_from_its_manifest() {
     let Some(site) = Site::start(&["application-crd.yaml", "helm-controller-crds"]) else { return };
     let spec = json!({ "interval": "1m", "chartRef": { "kind": "OCIRepository", "name": "apps" } });
@@ -302,7 +343,7 @@ fn no_registry_is_replaced_and_no_host_gets_a_second_one() {
     test_bed::wait_until("the check passes", || site.shell(check).status.success()).unwrap();
     for (name, host, listed) in [
         ("other", "other.example.com", ""),
-        ("own", "registry.example.com", "registry.example.com"),
+        ("own", "oci://Registry.example.com:443/", "registry.example.com"),
         (
             "registry-example-com",
             "third.example.com",

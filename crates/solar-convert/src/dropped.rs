@@ -1,14 +1,17 @@
-//! Builds the command that waits until a parent no longer creates its children.
+//! Builds the commands that wait until a parent no longer creates its children, and until nothing waits for them.
 //!
 //! A parent that is new, or that cannot read its source, lacks the children, too. So its list only counts if the same
 //! read shows that the parent has computed it.
 
 use std::collections::BTreeSet;
 
+use serde_json::json;
+
 use crate::application::{Application, Kind};
 use crate::input::Object;
 use crate::json::text;
 use crate::kubectl::{arguments, context, get, owned_by, until, word};
+use crate::order::Waiter;
 
 /// A template that prints the line which makes a list count.
 const COMPLETE: &str = r#"{{println "complete"}}"#;
@@ -114,4 +117,23 @@ pub(crate) fn until_dropped(all: &[Application<'_>], parent: usize, children: &B
         5,
         &format!("{} still creates the objects above, or is not ready{advice}", parent.object.title()),
     )
+}
+
+/// Returns a command that waits until the spec of `waiter` has lost the names of what is deleted, and fails after five minutes.
+pub(crate) fn until_unnamed(all: &[Application<'_>], Waiter { at, field, going }: &Waiter) -> String {
+    let (home, object) = (all[*at].home, all[*at].object);
+    let [kind, namespace] = [&object.kind, &object.namespace].map(|it| json!(it).to_string());
+    let template = [
+        "{{range .spec.",
+        field,
+        "}}{{or .kind ",
+        &kind,
+        "}} {{or .namespace ",
+        &namespace,
+        "}}/{{println .name}}{{end}}",
+    ];
+    let list = get(&(arguments(home, &[object]) + " --ignore-not-found"), &template.concat());
+    let patterns: Vec<_> = going.iter().map(|it| format!("-e {}", word(&all[*it].object.title()))).collect();
+    let test = format!("names=$({list}) && ! echo \"$names\" | grep -Fx {}", patterns.join(" "));
+    until(&test, 5, &format!("{} still has the objects above in {field}", object.title()))
 }

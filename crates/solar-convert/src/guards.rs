@@ -11,6 +11,9 @@ use crate::json::items;
 use crate::kubectl::{SKIP_RECONCILE, batches, get, owned_by, word};
 use crate::{File, Options, registries};
 
+/// Does to each line what [`solar_core::host::normalise`] does to the name of a host.
+const NORMALISE: &str = r"tr A-Z a-z | sed -E 's,^[a-z]+://,,; s,/+$,,; s,:(443|80)$,,; s,^(index|registry-1)\.(docker\.io)(/v[12])?$,\2,'";
+
 /// Returns why the edit in git could uninstall a workload, each with what to do. There are no steps until this is empty.
 pub(crate) fn missing(all: &[Application<'_>], options: &Options) -> BTreeSet<String> {
     let losing = || all.iter().filter(|it| it.children.iter().any(|it| all[*it].fate.goes()));
@@ -75,8 +78,8 @@ pub(crate) fn registries_are_free(files: &[File], options: &Options) -> Option<S
     let host = "{{with .spec.hostname}}{{println .}}{{end}}";
     let stored = format!("registries.solar.opendefense.cloud -n {}", word(&options.namespace));
     Some(format!(
-        "test ! -e {path} || ({} && new=$(kubectl annotate --local -f {path} none- -o go-template={}) && old=$({}) && \
-         ! printf %s \"$old\" | grep -Fx -e \"$new\")",
+        "test ! -e {path} || ( {} && new=$(kubectl annotate --local -f {path} none- -o go-template={}) && old=$({}) && \
+         ! printf %s \"$old\" | {NORMALISE} | grep -Fx -e \"$new\")",
         are_missing(&format!("-f {path}")),
         word(host),
         get(&stored, &["{{range .items}}", host, "{{end}}"].concat())
@@ -89,18 +92,29 @@ fn are_missing(arguments: &str) -> String {
     )
 }
 
-/// Returns the commands that fail if an application has changed since it was read. Its Release would undo that change.
-/// A parent that is deleted would leave a new child behind.
-pub(crate) fn nothing_has_changed(all: &[Application<'_>]) -> Vec<String> {
+/// Returns the commands that fail if one of the `chosen` applications has changed since it was read. A Release would undo
+/// that change, and the steps would not protect the new objects of a parent.
+pub(crate) fn nothing_has_changed(
+    all: &[Application<'_>],
+    chosen: impl IntoIterator<Item = usize>,
+) -> Vec<String> {
     let mut commands = Vec::new();
-    for batch in batches(all, (0..all.len()).filter(|it| all[*it].fate.goes())) {
+    for batch in batches(all, chosen) {
         let fields: &[&str] = match batch.kind {
-            Kind::HelmRelease => &[".metadata.generation", ".status.lastAttemptedRevision"],
-            Kind::Kustomization => &[".metadata.generation", ".status.lastAppliedRevision"],
+            Kind::HelmRelease => &[".metadata.uid", ".metadata.generation", ".status.lastAttemptedRevision"],
+            // A revision only counts as applied once its objects are healthy.
+            Kind::Kustomization => &[
+                ".metadata.uid",
+                ".metadata.generation",
+                ".status.lastAttemptedRevision",
+                ".status.lastAppliedRevision",
+            ],
             // Each write of the status raises the generation of an Application. A fix by hand is out of sync, or ignored.
             Kind::Application => &[
+                ".metadata.uid",
                 ".status.operationState.startedAt",
                 ".status.sync.status",
+                ".spec.syncPolicy.automated",
                 ".spec.ignoreDifferences[*].kind",
                 ".spec.ignoreDifferences[*].jsonPointers[*]",
             ],
@@ -159,6 +173,16 @@ fn cell(object: &Object, field: &str) -> Option<String> {
             None => values.into_iter().filter_map(|it| it.get(key)).collect(),
         };
     }
-    let text = |it: &&Value| it.as_str().map_or_else(|| it.to_string(), str::to_owned);
-    (!values.is_empty()).then(|| values.iter().map(text).collect::<Vec<_>>().join(","))
+    (!values.is_empty()).then(|| values.into_iter().map(as_in_go).collect::<Vec<_>>().join(","))
+}
+
+fn as_in_go(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Object(map) => {
+            let pairs: BTreeSet<_> = map.iter().map(|(key, it)| format!("{key}:{}", as_in_go(it))).collect();
+            format!("map[{}]", Vec::from_iter(pairs).join(" "))
+        }
+        other => other.to_string(),
+    }
 }

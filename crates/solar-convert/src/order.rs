@@ -1,4 +1,4 @@
-//! Translates `dependsOn`.
+//! Translates `dependsOn`, and finds what would wait for a deleted application.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::kustomization::waits;
 const MAX_DEPENDENCIES: usize = 64;
 
 /// Returns the indexes of the applications that each application names in the list `field` of its spec.
-pub(crate) fn named_in(all: &[Application<'_>], field: &str) -> Vec<Vec<usize>> {
+fn named_in(all: &[Application<'_>], field: &str) -> Vec<Vec<usize>> {
     let index: BTreeMap<_, _> = all
         .iter()
         .enumerate()
@@ -32,6 +32,26 @@ pub(crate) fn named_in(all: &[Application<'_>], field: &str) -> Vec<Vec<usize>> 
         keys.filter_map(|key| index.get(&key).copied()).collect()
     };
     all.iter().map(of).collect()
+}
+
+/// An application that stays, and that waits for `going` ones in a `field` of its spec.
+pub(crate) struct Waiter {
+    pub at: usize,
+    pub field: &'static str,
+    pub going: Vec<usize>,
+}
+
+pub(crate) fn waiters(all: &[Application<'_>]) -> Vec<Waiter> {
+    let mut found = Vec::new();
+    for field in ["dependsOn", "healthChecks"] {
+        for (at, mut going) in named_in(all, field).into_iter().enumerate() {
+            going.retain(|it| all[*it].fate.goes());
+            if !all[at].fate.goes() && !going.is_empty() {
+                found.push(Waiter { at, field, going });
+            }
+        }
+    }
+    found
 }
 
 /// Gives each Release the dependencies of its application, and of that application's ancestors.

@@ -9,10 +9,11 @@ use serde_json::json;
 
 use crate::application::{Application, Fate, Kind};
 use crate::checkout::relative;
-use crate::dropped::until_dropped;
+use crate::dropped::{until_dropped, until_unnamed};
 use crate::family::{ancestors, going_children, reach};
 use crate::json::{is_set, text};
 use crate::kubectl::{Batch, arguments, batches, patch, until, word};
+use crate::order::Waiter;
 use crate::output::{File, one_line};
 use crate::progress::STOPPED;
 use crate::{LABEL, Options, argo, guards, order, protection, slug};
@@ -57,6 +58,7 @@ pub(crate) fn write(
         batches(all, chosen).iter().map(|it| stop(all, it, &above)).collect()
     };
     let deleted = batches(all, going.iter().copied().filter(|it| all[*it].kind != Kind::ApplicationSet));
+    let waiters = order::waiters(all);
     let steps = [
         (
             "Check that no Release has one of the new names. If one is listed, run `convert` again, also with the clusters that run it",
@@ -72,8 +74,11 @@ pub(crate) fn write(
             vec![command(&format!("solar-controller apply {folder} --push {push} --dry-run"))],
         ),
         (
-            "Check that no application has changed since it was read. If a command fails, pull git, and run `convert` again",
-            guards::nothing_has_changed(all).iter().map(|it| command(it)).collect(),
+            "Check that no application or parent has changed since it was read. If a command fails, pull git, and run `convert` again",
+            guards::nothing_has_changed(all, going.union(&above).copied())
+                .iter()
+                .map(|it| command(it))
+                .collect(),
         ),
         (
             "Stop the parents, and keep them from ever pruning these applications and objects with data",
@@ -94,15 +99,15 @@ pub(crate) fn write(
         ),
         (
             "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. Keep all other objects, and each folder that a parent, a Release or an overlay names, if need be with a .gitkeep",
-            edits(all, &staying),
+            edits(all, &staying, &waiters),
         ),
         (
             "Resume the parents, after that push",
             staying.iter().flat_map(|it| resume(all, *it, &above, options)).collect(),
         ),
         (
-            "Delete the old objects, which deletes nothing else. If a command fails, correct the edit or the parent that it names, and repeat it",
-            deleted.iter().map(|it| delete(all, it)).collect(),
+            "Delete the old objects, which deletes nothing else. If a command fails, correct the edit or the object that it names, and repeat it",
+            deleted.iter().map(|it| delete(all, it, &waiters)).collect(),
         ),
     ];
     let mut text = "Take these steps in order, and stop if a command fails.\n".to_owned();
@@ -132,7 +137,7 @@ fn stop(all: &[Application<'_>], batch: &Batch, above: &BTreeSet<usize>) -> Stri
 }
 
 /// Returns the edits in git that must come before the `staying` parents are resumed.
-fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
+fn edits(all: &[Application<'_>], staying: &[usize], waiters: &[Waiter]) -> Vec<String> {
     let gone = |among: &mut dyn Iterator<Item = &usize>| {
         among
             .filter(|it| all[**it].fate.goes())
@@ -162,14 +167,9 @@ fn edits(all: &[Application<'_>], staying: &[usize]) -> Vec<String> {
         let edit = format!("From any script or pipeline that applies it, remove {}", root.object.title());
         edits.entry(edit).or_default().insert(&root.home.name);
     }
-    for field in ["dependsOn", "healthChecks"] {
-        for (waiting, named) in all.iter().zip(order::named_in(all, field)).filter(|it| !it.0.fate.goes()) {
-            let named = gone(&mut named.iter());
-            if !named.is_empty() {
-                let edit = format!("From {field} of {}, remove {named}", waiting.object.title());
-                edits.entry(edit).or_default().insert(&waiting.home.name);
-            }
-        }
+    for Waiter { at, field, going } in waiters {
+        let edit = format!("From {field} of {}, remove {}", all[*at].object.title(), gone(&mut going.iter()));
+        edits.entry(edit).or_default().insert(&all[*at].home.name);
     }
     edits
         .into_iter()
@@ -243,8 +243,9 @@ fn until_fetched(all: &[Application<'_>], at: usize, options: &Options) -> Vec<S
     is_new.into_iter().chain([until(&test, 15, &complaint)]).collect()
 }
 
-/// Returns the line that deletes `batch`, once no parent that stays would create it again, directly or not.
-fn delete(all: &[Application<'_>], batch: &Batch) -> String {
+/// Returns the line that deletes `batch`, once no parent that stays would create it again, directly or not, and nothing
+/// waits for it.
+fn delete(all: &[Application<'_>], batch: &Batch, waiters: &[Waiter]) -> String {
     let mut dropped = BTreeMap::<usize, BTreeSet<usize>>::new();
     let line = batch.members.iter().flat_map(|it| ancestors(all, *it).into_iter().chain([*it]));
     for child in line.filter(|it| all[*it].fate.goes()) {
@@ -259,6 +260,8 @@ fn delete(all: &[Application<'_>], batch: &Batch) -> String {
         let sets = batches(all, children.into_iter().filter(|it| all[*it].kind == Kind::ApplicationSet));
         parts.extend(sets.iter().map(Batch::delete));
     }
+    let waiting = waiters.iter().filter(|it| it.going.iter().any(|it| batch.members.contains(it)));
+    parts.extend(waiting.map(|it| until_unnamed(all, it)));
     parts.push(batch.delete());
     command(&parts.join(" && "))
 }

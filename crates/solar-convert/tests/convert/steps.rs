@@ -220,12 +220,12 @@ fn a_set_that_stays_must_preserve_the_objects_before_there_are_steps() {
 #[test]
 fn nothing_is_stopped_before_the_names_are_free_and_the_applications_are_as_they_were_read() {
     let mut web = helm_release("web", json!({}));
-    web["metadata"]["generation"] = json!(7);
+    (web["metadata"]["uid"], web["metadata"]["generation"]) = (json!("u"), json!(7));
     web["status"] = json!({ "lastAttemptedRevision": "1.2.3" });
     Outcome::of(&[("prod", cluster(&[web, helm_release("db", json!({}))]))], &[]).assert_says(&[
         "kubectl get releases.solar.opendefense.cloud db web -n fleet --ignore-not-found",
         "kubectl get helmreleases.helm.toolkit.fluxcd.io db web ",
-        "= '<none> <none> 7 1.2.3' ||",
+        "= '<none> <none> <none> u 7 1.2.3' ||",
         "kubectl patch",
     ]);
 }
@@ -313,4 +313,14 @@ fn a_later_run_replaces_neither_a_registry_nor_the_binding_of_other_targets() {
     let binding = |it: &Outcome| it.documents("registries.yaml")[1]["metadata"]["name"].take();
     assert_ne!(binding(&first), binding(&later));
     later.assert_says(&["kubectl get -f fleet/registries.yaml --ignore-not-found", "Label the Targets"]);
+}
+
+#[test]
+fn a_host_gets_one_registry_however_its_sources_spell_it() {
+    let source = |host: &str| json!({ "repoURL": format!("{host}/charts"), "chart": "shop", "targetRevision": "1.0.0" });
+    let clusters = [("a", "docker.io"), ("b", "registry-1.docker.io")]
+        .map(|(name, host)| (name, vec![application("shop", source(host), json!({}))]));
+    let documents = Outcome::of(&clusters, &[]).documents("registries.yaml");
+    let hosts: Vec<_> = documents.iter().filter_map(|it| it["spec"]["hostname"].as_str()).collect();
+    assert_eq!(hosts, ["docker.io"]);
 }
