@@ -102,9 +102,10 @@ pub struct ControllerArgs {
     /// How often to check that each ComponentVersion's OCM descriptor is still in its registry; at most 10 checks start per second
     #[arg(long, default_value = "5m", value_parser = a_second_or_more, value_name = "DURATION")]
     pub componentversion_availability_interval: Duration,
-    /// How long a ComponentVersion's OCM descriptor must be missing before its condition Available becomes False
-    #[arg(long, default_value = "15m", value_parser = duration, value_name = "DURATION")]
-    pub componentversion_availability_grace: Duration,
+    /// How long a ComponentVersion's OCM descriptor must be missing before its condition Available becomes False; 15m by default,
+    /// 10s in `dev`
+    #[arg(long, value_parser = duration, value_name = "DURATION")]
+    pub componentversion_availability_grace: Option<Duration>,
     /// How long a new process or leader waits before it deletes registry tags, because requests of the previous one may still arrive;
     /// 30s by default, 0s in `dev`
     #[arg(long, value_parser = duration, value_name = "DURATION")]
@@ -132,7 +133,7 @@ pub struct ControllerArgs {
     /// Address for /healthz and /readyz: HOST:PORT, :PORT for all interfaces, or off; :8081 by default, off in `dev`
     #[arg(long, value_parser = address_or_off, value_name = "ADDRESS")]
     pub health_bind_address: Option<ListenAddress>,
-    /// Address for /metrics: HOST:PORT, :PORT for all interfaces, or off; :8080 by default, off in `dev`
+    /// Address for /metrics: HOST:PORT, :PORT for all interfaces, or off; :8080 by default, a free loopback port in `dev`
     #[arg(long, value_parser = address_or_off, value_name = "ADDRESS")]
     pub metrics_bind_address: Option<ListenAddress>,
     /// Add the namespace, name and state of each Release to the metrics, for alerts that reach its team
@@ -167,20 +168,22 @@ pub struct ControllerArgs {
 
 impl ControllerArgs {
     /// Fills in the defaults of `dev`. No earlier request can reach its registry, which starts with the process. No
-    /// cluster fetches charts from it, so replaced charts are deleted at once. Ctrl-C should not take long.
+    /// cluster fetches charts from it, so replaced charts are deleted at once. Neither Ctrl-C nor the wait for a missing
+    /// descriptor should take long.
     pub fn with_dev_defaults(mut self) -> Self {
         self.takeover_wait.get_or_insert(Duration::ZERO);
         self.stale_grace.get_or_insert(Duration::ZERO);
         self.keep_bootstraps.get_or_insert(0);
         self.removal_delay.get_or_insert(Duration::ZERO);
         self.shutdown_grace.get_or_insert(Duration::from_secs(1));
+        self.componentversion_availability_grace.get_or_insert(Duration::from_secs(10));
         if self.controllers.is_empty() {
             self.controllers = vec![ALL];
         }
         self.discovery = true;
         self.webhook_bind_address.get_or_insert_with(|| ListenAddress::loopback(0));
         self.health_bind_address.get_or_insert_with(ListenAddress::off);
-        self.metrics_bind_address.get_or_insert_with(ListenAddress::off);
+        self.metrics_bind_address.get_or_insert_with(|| ListenAddress::loopback(0));
         self.debug_bind_address.get_or_insert_with(|| ListenAddress::loopback(0));
         self
     }
@@ -331,7 +334,8 @@ impl ControllerArgs {
         options.artifact.check_interval = unless_off(self.artifact_check_interval);
         options.registry_check_interval = unless_off(self.registry_check_interval);
         options.availability.interval = self.componentversion_availability_interval;
-        options.availability.grace = self.componentversion_availability_grace;
+        options.availability.grace =
+            self.componentversion_availability_grace.unwrap_or(options.availability.grace);
         options
     }
 }
@@ -453,6 +457,17 @@ mod tests {
             "--health-bind-address and --metrics-bind-address are both :8080: give each its own port, or off";
         assert_eq!(taken.check(), Err(expected.to_owned()));
         assert_eq!(taken.with_dev_defaults().check(), Ok(()));
+    }
+
+    #[test]
+    fn a_flag_wins_over_the_defaults_of_dev() {
+        let chosen = |flags: ControllerArgs| {
+            (flags.endpoints().metrics.address.to_string(), flags.options().availability.grace.as_secs())
+        };
+        assert_eq!(chosen(flags(&[])), (":8080".to_owned(), 900));
+        assert_eq!(chosen(flags(&[]).with_dev_defaults()), ("127.0.0.1:0".to_owned(), 10));
+        let given = flags(&["--metrics-bind-address=:9000", "--componentversion-availability-grace=15m"]);
+        assert_eq!(chosen(given.with_dev_defaults()), (":9000".to_owned(), 900));
     }
 
     #[test]

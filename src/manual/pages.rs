@@ -27,6 +27,7 @@ pub const PAGES: &[Page] = &[
     page!(START, "start" / "concepts"),
     page!(START, "start" / "why"),
     page!(START, "start" / "dev"),
+    page!(START, "start" / "design"),
     page!(START, "start" / "install"),
     page!(START, "start" / "first-cluster"),
     page!(START, "start" / "production"),

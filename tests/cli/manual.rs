@@ -182,6 +182,9 @@ fn docs_finds_the_section_about_a_word() {
         ("rollout", "rollouts"),
         ("referencegrant", "grants"),
         ("secrets", "secrets"),
+        ("availability", "design#the-componentversion-controller-availability"),
+        ("token bucket", "design#the-registry-actor-and-its-token-bucket"),
+        ("render-art", "design#naming-rules"),
         ("HeldBack", "target#releasesrendered"),
         ("SolarReleaseHeld", "troubleshoot#a-release-does-not-reach-a-cluster"),
     ] {

@@ -7,6 +7,7 @@ mod convert;
 mod convert_steps;
 mod data_dir;
 mod debug;
+mod design;
 mod fleet;
 mod folders;
 mod issuer;
@@ -89,49 +90,33 @@ impl Dev {
 }
 
 #[test]
-fn dev_prints_commands_keeps_running_and_exits_cleanly_on_ctrl_c() {
+fn dev_ends_with_the_page_an_export_and_three_commands_and_exits_cleanly_on_ctrl_c() {
     let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), &[]);
-    let printed = dev.printed.join("\n");
-    let kubeconfig = folder.path().join("kubeconfig");
-    assert!(kubeconfig.exists());
-    assert!(printed.contains(&kubeconfig.display().to_string()), "{printed}");
-    let commands =
-        dev.printed.iter().filter(|line| line.starts_with("  kubectl") || line.starts_with("  curl"));
-    assert_eq!(commands.count(), 7, "{printed}");
-    let own = dev
-        .printed
-        .iter()
-        .filter(|line| !line.contains(" examples/repository/"))
-        .filter_map(|line| line.trim().strip_prefix(env!("CARGO_BIN_EXE_solar-controller")));
-    let own: Vec<String> = own
-        .map(|arguments| {
-            let mut command = program();
-            command.args(arguments.split_whitespace()).env("KUBECONFIG", &kubeconfig);
-            let ran = command.current_dir(folder.path()).output().unwrap();
-            assert!(ran.status.success(), "{arguments}: {}", text(&ran.stderr));
-            text(&ran.stdout)
-        })
-        .collect();
-    let [status, trace, debug, _, rollout] = &own[..] else { panic!("{printed}") };
-    assert!(status.starts_with("4 Targets: 4 ready\n"), "{status}");
-    assert!(trace.contains("ReleaseBinding edge-1-web-stable"), "{trace}");
-    assert!(rollout.contains("Complete: "), "{rollout}");
-    assert!(!debug.is_empty(), "{printed}");
-    assert!(folder.path().join("web/Kptfile").exists(), "the package was not pulled");
+    let dev = Dev::start(&folder.path().join("a folder"), &[]);
+    let lines: Vec<_> = dev.printed.iter().filter(|line| !line.is_empty()).collect();
+    let [.., page, _heading, export, status, examples, design, _end] = lines[..] else { panic!("{lines:?}") };
+    assert!(ui::address(page).is_some(), "{lines:?}");
+    for (command, start) in [
+        (status, "4 Targets: 4 ready\n"),
+        (examples, "# Try the controller without a cluster\n"),
+        (design, "# The design"),
+    ] {
+        let ran = Command::new("sh").args(["-c", &format!("{export} && {command}")]).output().unwrap();
+        assert!(ran.status.success() && text(&ran.stdout).starts_with(start), "{command}: {ran:?}");
+    }
     assert!(dev.interrupt());
 }
 
 #[test]
-fn dev_without_examples_prints_no_commands_for_them() {
+fn dev_names_no_port_that_is_off_and_no_example_that_it_lacks() {
     let folder = tempfile::tempdir().unwrap();
-    let dev = Dev::start(folder.path(), &["--no-examples"]);
+    let flags = ["--no-examples", "--metrics-bind-address=off", "--debug-bind-address=off"];
+    let dev = Dev::start(folder.path(), &flags);
     let printed = dev.printed.join("\n");
-    assert!(
-        printed.contains(" debug --address http://") && printed.contains("kubectl get targets"),
-        "{printed}"
-    );
-    assert!(!printed.contains("/fleet") && !printed.contains("-n fleet"), "{printed}");
+    assert!(printed.contains("  export KUBECONFIG="), "{printed}");
+    for absent in ["Metrics on", "Debug pages on", "SOLAR_DEBUG_ADDRESS", "/fleet", "-n fleet"] {
+        assert!(!printed.contains(absent), "{printed}");
+    }
     assert!(dev.interrupt());
 }
 

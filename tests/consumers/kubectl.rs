@@ -380,7 +380,8 @@ fn kubectl_prints_the_same_for_dev_and_a_real_cluster() {
     for arguments in read_commands() {
         compare(&arguments);
     }
-    for line in readme::commands("Try it").iter().filter(|line| !line.command.contains(APPLICATION)) {
+    let lines = readme::commands("Try it").into_iter().chain(readme::look_around());
+    for line in lines.filter(|line| !line.command.contains(APPLICATION)) {
         let command = &line.command;
         let [output, expected] = both.map(|installation| match command.strip_suffix(" --watch") {
             Some(once) => {
@@ -448,17 +449,10 @@ fn the_examples_of_dev_cause_no_complaints_and_behave_as_the_readme_shows() {
 
     for line in readme::commands("Try it") {
         let command = &line.command;
-        if !line.is_typed {
-            let suggested = command.replace("127.0.0.1:5000", &dev.registry);
-            assert!(printed.contains(&suggested), "dev does not print {suggested}");
-        }
-        if command.contains(" patch ") {
-            assert!(printed.contains(command), "dev does not print {command}");
-        }
         let (shown, mut output) = (format!("Some(0)\n{}\n", plain(&line.output)), String::new());
         let is_as_shown = wait_until("the output is as README.md shows", || {
-            output = dev.succeeds(command.trim_end_matches(" --watch"));
-            !line.is_typed || output == shown
+            output = dev.succeeds(command);
+            output == shown
         });
         assert!(is_as_shown.is_ok(), "{command}: {output}");
     }

@@ -1,12 +1,10 @@
-//! The commands in README.md.
+//! The commands in README.md, and on the page of `dev` that continues it.
 
 /// A command in README.md.
 #[derive(Debug, PartialEq)]
 pub struct Line {
     /// A kubectl or curl command.
     pub command: String,
-    /// Whether it follows a prompt. Otherwise a program prints it as a suggestion.
-    pub is_typed: bool,
     /// The output that README.md shows below it, up to an empty line.
     pub output: String,
 }
@@ -15,6 +13,11 @@ pub struct Line {
 pub fn commands(section: &str) -> Vec<Line> {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md");
     read(&std::fs::read_to_string(path).unwrap(), section)
+}
+
+/// The commands that look at the examples of `dev`.
+pub fn look_around() -> Vec<Line> {
+    read(include_str!("../../docs/start/dev.md"), "Look around")
 }
 
 fn read(text: &str, section: &str) -> Vec<Line> {
@@ -28,10 +31,9 @@ fn read(text: &str, section: &str) -> Vec<Line> {
             is_here = line.strip_prefix("## ").map_or(is_here, |title| title == section);
         } else if is_here {
             let typed = line.strip_prefix("$ ");
-            let command = typed.unwrap_or(line).trim();
-            if ["kubectl ", "curl "].iter().any(|program| command.starts_with(program)) {
-                let (command, is_typed) = (command.to_owned(), typed.is_some());
-                found.push(Line { command, is_typed, output: String::new() });
+            let is_known = |command: &&str| ["kubectl ", "curl "].iter().any(|it| command.starts_with(it));
+            if let Some(command) = typed.filter(is_known) {
+                found.push(Line { command: command.to_owned(), output: String::new() });
                 is_below = true;
             } else if typed.is_some() || line.is_empty() {
                 is_below = false;
@@ -48,17 +50,8 @@ fn read(text: &str, section: &str) -> Vec<Line> {
 fn commands_are_found_with_their_output() {
     let text = "## A\n```console\n$ cargo run\nprinted\n  kubectl get a\n  curl -s b\n\nnothing\n```\nkubectl get no\n\
                 ```console\n$ kubectl get c -p '{}'\nNAME\nc\n$ cargo test\nprinted\n```\n## B\n```\n$ kubectl get d\n```\n";
-    let line = |command: &str, is_typed, output: &str| Line {
-        command: command.to_owned(),
-        is_typed,
-        output: output.to_owned(),
-    };
-    let wanted = [
-        line("kubectl get a", false, ""),
-        line("curl -s b", false, ""),
-        line("kubectl get c -p '{}'", true, "NAME\nc\n"),
-    ];
-    assert_eq!(read(text, "A"), wanted);
-    assert_eq!(read(text, "B"), [line("kubectl get d", true, "")]);
-    assert_eq!((commands("Try it").len(), commands("Run it").len()), (8, 1));
+    let line = |command: &str, output: &str| Line { command: command.to_owned(), output: output.to_owned() };
+    assert_eq!(read(text, "A"), [line("kubectl get c -p '{}'", "NAME\nc\n")]);
+    assert_eq!(read(text, "B"), [line("kubectl get d", "")]);
+    assert_eq!([commands("Try it"), commands("Run it"), look_around()].map(|it| it.len()), [2, 1, 6]);
 }

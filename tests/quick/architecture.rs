@@ -111,14 +111,27 @@ fn the_list_of_files_for_a_new_kind_is_complete() {
     assert!(needed.len() >= 6, "{needed:?}");
 }
 
+const DESIGN: &str = "docs/start/design.md";
+
 #[test]
-fn the_crate_page_names_every_actor() {
+fn the_design_page_names_every_actor() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let [page, kinds] =
-        ["src/lib.rs", "src/actors/kinds.rs"].map(|file| fs::read_to_string(root.join(file)).unwrap());
+        [DESIGN, "src/actors/kinds.rs"].map(|file| fs::read_to_string(root.join(file)).unwrap());
     let reconcilers = kinds.split(".with::<").skip(1).map(|rest| rest.split(['<', '>']).next().unwrap());
-    let missing: BTreeSet<_> = reconcilers.filter(|name| !page.contains(&format!("::{name})"))).collect();
-    assert!(missing.is_empty(), "the table in src/lib.rs lacks {missing:?}");
+    let missing: BTreeSet<_> = reconcilers.filter(|name| !page.contains(&format!("`{name}` in "))).collect();
+    assert!(missing.is_empty(), "the table in {DESIGN} lacks {missing:?}");
+}
+
+#[test]
+fn the_code_that_the_design_page_names_exists() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let page = fs::read_to_string(root.join(DESIGN)).unwrap();
+    let prose: String = page.split("```").step_by(2).collect();
+    let is_path = |name: &&str| ["src/", "crates/", "tests/"].iter().any(|it| name.starts_with(it));
+    let paths: BTreeSet<_> = prose.split('`').skip(1).step_by(2).filter(is_path).collect();
+    let missing: Vec<_> = paths.iter().filter(|path| !root.join(path).exists()).collect();
+    assert!(missing.is_empty() && paths.len() > 20, "{missing:?} of {paths:?}");
 }
 
 /// The files and folders before the colons of a Markdown list.

@@ -1,5 +1,6 @@
 //! `solar-controller dev`: the controller with an API server and a registry of its own, in one process.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -18,7 +19,7 @@ use tokio::time::Instant;
 
 use super::backdating::Backdating;
 use super::clusters;
-use super::examples::{self, APPLICATION_NAME, Example, REGISTRY_PASSWORD, REGISTRY_USER};
+use super::examples::{self, Example, REGISTRY_PASSWORD, REGISTRY_USER};
 use super::folder::Folder;
 use super::progress;
 use crate::actors::app::{App, Ports};
@@ -79,6 +80,7 @@ impl DevArgs {
             "--api-address=127.0.0.1:0",
             "--registry-address=127.0.0.1:0",
             "--debug-bind-address=off",
+            "--metrics-bind-address=off",
             "--timeout=1m",
         ];
         let command = Self::augment_args(Command::new("dev").no_binary_name(true));
@@ -146,8 +148,8 @@ struct Stack {
     /// ComponentVersions that get the condition `Available`.
     versions: Vec<ObjectName>,
     kubeconfig: PathBuf,
-    registry_login: PathBuf,
-    registry_address: String,
+    /// Where the web page with the fleet is.
+    ui_address: SocketAddr,
     /// Where the debug pages are, unless they are off.
     debug_url: Option<String>,
     server: Server,
@@ -195,8 +197,8 @@ impl Stack {
         let kubeconfig = folder.write("kubeconfig", &server.kubeconfig(&api_url))?;
         let login = serde_json::json!({ "username": REGISTRY_USER, "password": REGISTRY_PASSWORD });
         let logins = serde_json::json!({ "auths": { &registry_address: login } });
-        let registry_login = folder.write("registry-login.json", &logins.to_string())?;
-        let [.., webhooks, debug_pages] = endpoints.addresses();
+        folder.write("registry-login.json", &logins.to_string())?;
+        let [_, metrics, webhooks, debug_pages] = endpoints.addresses();
         let scheme = if args.controller.is_debug_remote() { "https" } else { "http" };
         let debug_url = (debug_pages != "off").then(|| format!("{scheme}://{debug_pages}"));
         args.say(|| {
@@ -208,7 +210,10 @@ impl Stack {
             if let Some(url) = &debug_url {
                 say(&format!("Debug pages on {url}/debug"));
             }
-            say(&format!("The fleet on http://{ui_address}/"));
+            if metrics != "off" {
+                let scheme = if args.controller.metrics_secure { "https" } else { "http" };
+                say(&format!("Metrics on {scheme}://{metrics}/metrics"));
+            }
         });
         let running = root::start(args.controller.options(), ports?, arbiters, "dev");
         let serving = endpoints.serve(&spawner, &running);
@@ -251,8 +256,7 @@ impl Stack {
             running,
             expected,
             kubeconfig,
-            registry_login,
-            registry_address,
+            ui_address,
             debug_url,
             server,
             store,
@@ -423,77 +427,24 @@ fn not_ready(timeout: Duration, running: &Running, expected: &[ObjectName]) -> S
     format!("not ready after {timeout:?}:\n{}", lines.collect::<Vec<_>>().join("\n"))
 }
 
-/// Returns commands to look around. Those for examples are left out if the example does not exist.
-fn next_steps(stack: &Stack) -> String {
-    let Stack { kubeconfig, registry_address: registry, debug_url, server, .. } = stack;
-    let kubeconfig = kubeconfig.display();
-    let login = format!("{REGISTRY_USER}:{REGISTRY_PASSWORD}");
+/// Returns the end of the output: the address of the web page, and how to go on in a second terminal.
+fn next_steps(Stack { kubeconfig, ui_address, debug_url, .. }: &Stack) -> String {
+    let kubeconfig = shell_word(kubeconfig.display());
+    let debug = debug_url.as_ref().map(|url| format!(" SOLAR_DEBUG_ADDRESS={}", shell_word(url)));
+    let debug = debug.unwrap_or_default();
     // As it was started, because it may not be in the PATH.
-    let program = std::env::args().next().unwrap_or_else(|| program_name().to_owned());
-    let has = |kind: &str, name: &str| server.get_object(kind, "fleet", name).is_some();
-    let (has_target, has_package) = (has("Target", "edge-1"), has("PackageRevision", "web-v1"));
-    let has_application = has("Release", APPLICATION_NAME);
-    let debug = debug_url.as_ref().map(|url| format!("{program} debug --address {url}"));
-    let commands = [
-        Some(format!("export KUBECONFIG={}", shell_word(&kubeconfig))),
-        Some(format!("{program} status")),
-        has_application.then(|| format!("kubectl get release {APPLICATION_NAME} -n fleet -o yaml")),
-        has_target.then(|| format!("{program} trace target/fleet/edge-1")),
-        debug,
-        has_package.then(|| format!("{program} package pull web-v1 web -n fleet")),
-        Some("kubectl get targets -A -o wide".to_owned()),
-        has_target.then(|| "kubectl get rendertasks,renderartifacts,renderbindings -n fleet".to_owned()),
-        has_target.then(|| "kubectl get releases -n fleet --watch".to_owned()),
-        Some(format!("curl -su {login} http://{registry}/v2/_catalog")),
-        has_target.then(|| format!("curl -su {login} http://{registry}/v2/fleet/bootstrap-edge-1/tags/list")),
-    ];
-    let commands: Vec<_> = commands.into_iter().flatten().collect();
-    let commands = commands.join("\n  ");
-    let own_chart = if has("Registry", "own-charts") {
-        own_chart_steps(registry) + &folder_steps(&program, registry, &stack.registry_login)
-    } else {
-        String::new()
-    };
-    let change = if has_application { change_steps(&program) } else { String::new() };
-    format!("\nkubeconfig: {kubeconfig}\n\nLook around:\n  {commands}\n\n{change}{own_chart}Ctrl-C ends it.")
-}
-
-/// Returns the commands that edit the example application, and follow its rollout.
-fn change_steps(program: &str) -> String {
+    let program = shell_word(std::env::args().next().unwrap_or_else(|| program_name().to_owned()));
     format!(
-        r#"Change a value, and follow it from the canary to production:
-  kubectl patch release {APPLICATION_NAME} -n fleet --type merge -p '{{"spec":{{"values":{{"message":"Hello"}}}}}}'
-  {program} rollout status fleet/{APPLICATION_NAME}
+        "
+The fleet on http://{ui_address}/
 
-"#
-    )
-}
+Look around in a second terminal:
+  export KUBECONFIG={kubeconfig}{debug}
+  {program} status
+  {program} docs dev
+  {program} docs design
 
-/// Returns the commands that deliver a new chart to the example Targets.
-fn own_chart_steps(registry: &str) -> String {
-    format!(
-        r#"Deliver a chart of your own:
-  helm create hello && helm package hello --version 1.0.0
-  helm push hello-1.0.0.tgz oci://{registry}/charts --plain-http --username {REGISTRY_USER} --password {REGISTRY_PASSWORD}
-  echo '
-    apiVersion: solar.opendefense.cloud/v1alpha1
-    kind: Release
-    metadata: {{name: hello, namespace: fleet}}
-    spec:
-      chart: {{url: "oci://{registry}/charts/hello", version: 1.x}}
-      targetSelector: {{}}
-      targetNamespace: hello' | kubectl apply -f -
-
-"#
-    )
-}
-
-/// Returns the command that delivers the folders of the example repository.
-fn folder_steps(program: &str, registry: &str, login: &std::path::Path) -> String {
-    format!(
-        "Deliver folders from git:\n  {program} apply --wait -n fleet -R -f examples/repository/fleet --push oci://{registry}/charts \
-         --plain-http --registry-config {}\n\n",
-        shell_word(login.display())
+Ctrl-C ends it."
     )
 }
 

@@ -8,15 +8,16 @@ use flate2::write::GzEncoder;
 use kube::api::{DynamicObject, PostParams};
 use kube::core::GroupVersionKind;
 use kube::discovery::ApiResource;
-use kube::{Client, ResourceExt as _};
+use kube::{Client, Resource as _, ResourceExt as _};
 use oci_registry::{Artifact, Credentials, Endpoint, OciError, RegistryClient};
 use serde_json::json;
+use solar_api::PackageRevisionResources;
 
 /// The Release with `chart` and `targetSelector` that a new user sees first. [`push_chart`] pushes its chart.
 const APPLICATION: (&str, &str) =
     ("examples/02-application.yaml", include_str!("../../../examples/02-application.yaml"));
 /// The name of that Release, and of its chart.
-pub(super) const APPLICATION_NAME: &str = "guestbook";
+const APPLICATION_NAME: &str = "guestbook";
 /// The only version of that chart.
 const CHART_VERSION: &str = "1.0.0";
 /// The only template of that chart.
@@ -39,7 +40,7 @@ const FILES: [(&str, &str); 3] = [
 /// A ComponentVersion whose descriptor [`push_descriptor`] pushes.
 const DESCRIPTORS: (&str, &str) =
     ("examples/04-descriptors.yaml", include_str!("../../../examples/04-descriptors.yaml"));
-/// A kpt package.
+/// Two kpt packages: a new draft, and one with a pipeline.
 const PACKAGES: (&str, &str) =
     ("examples/05-packages.yaml", include_str!("../../../examples/05-packages.yaml"));
 /// A Registry with the component that [`push_component`] pushes, and a Release of it.
@@ -157,7 +158,13 @@ fn read(files: &[(&'static str, &str)], registry_address: &str) -> Result<Vec<Ex
             let object: DynamicObject = serde_json::from_value(object).map_err(|error| invalid(&error))?;
             let types = object.types.clone().unwrap_or_default();
             let gvk = GroupVersionKind::try_from(&types).map_err(|error| invalid(&error))?;
-            found.push(Example { resource: ApiResource::from_gvk(&gvk), object });
+            let resource = if gvk.kind == PackageRevisionResources::kind(&()) {
+                // Its plural cannot be guessed from the kind.
+                ApiResource::erase::<PackageRevisionResources>(&())
+            } else {
+                ApiResource::from_gvk(&gvk)
+            };
+            found.push(Example { object, resource });
         }
     }
     Ok(found)

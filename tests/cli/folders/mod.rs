@@ -19,7 +19,7 @@ use crate::cli::{Dev, text};
 /// A repository, and a `dev` with its examples.
 pub struct Team {
     repository: Repository,
-    dev: Dev,
+    _dev: Dev,
     /// The host of the registry.
     pub registry: String,
 }
@@ -40,7 +40,7 @@ impl Team {
     pub fn with(repository: Repository) -> Self {
         let registry = format!("127.0.0.1:{}", test_bed::free_port());
         let dev = Dev::start_at(&repository.outside.path().join("dev"), &registry, &[]);
-        Self { repository, dev, registry }
+        Self { repository, _dev: dev, registry }
     }
 
     /// Returns a command that reaches the API of `dev`.
@@ -124,10 +124,12 @@ fn version(built: &Value) -> &str {
 }
 
 #[test]
-fn the_command_that_dev_prints_delivers_the_example_repository() {
+fn the_command_on_the_page_of_dev_delivers_the_example_repository() {
     let Some(team) = Team::new() else { return };
     team.kubectl(&["label", "targets", "--all", "--overwrite", "solar.opendefense.cloud/simulate=pulling"]);
-    let line = team.dev.printed.iter().find(|line| line.contains(" apply --wait ")).unwrap();
+    let section = solar_controller::manual::read("dev#deliver-folders-from-git").unwrap();
+    let line = section.split_once("\n$ ").unwrap().1.split_once("```").unwrap().0;
+    let line = &line.replace("127.0.0.1:5000", &team.registry);
     let ran =
         team.connected("sh").args(["-c", line]).current_dir(env!("CARGO_MANIFEST_DIR")).output().unwrap();
     assert!(ran.status.success() && text(&ran.stderr).contains("Built 3 charts, and pushed 3"), "{ran:?}");
