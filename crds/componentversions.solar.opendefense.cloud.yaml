@@ -27,6 +27,10 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Available")].reason
       name: Reason
       type: string
+    - jsonPath: .spec.componentName
+      name: Component Name
+      priority: 1
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -46,7 +50,9 @@ spec:
                 nullable: true
                 type: string
               componentRef:
-                description: The component, in this namespace.
+                description: >-
+                  The Component, in this namespace. Without it, the version needs
+                  `componentName`, and no Component has to exist.
                 properties:
                   name:
                     description: Name of the object.
@@ -91,6 +97,13 @@ spec:
                   Host of the registry with the component descriptor, with an optional path.
                   Defaults to the Component's registry.
                 maxLength: 300
+                nullable: true
+                type: string
+              repository:
+                description: >-
+                  The repository prefix, followed by the component name. It only counts if
+                  `namespace` is not set.
+                maxLength: 1024
                 nullable: true
                 type: string
               resources:
@@ -147,17 +160,26 @@ spec:
                 description: The resources of this version by name.
                 maxProperties: 5000
                 type: object
+              scheme:
+                description: "Scheme of that registry, such as `https`. This controller does not use it: the Registry decides on the protocol."
+                maxLength: 32
+                nullable: true
+                type: string
               tag:
                 description: Version tag of the component.
                 maxLength: 128
                 minLength: 1
                 type: string
             required:
-            - componentRef
             - entrypoint
             - resources
             - tag
             type: object
+            x-kubernetes-validations:
+            - message: "a ComponentVersion needs the name of its component: set spec.componentRef or spec.componentName"
+              rule: >-
+                has(self.componentRef) || has(self.componentName) &&
+                self.componentName.matches('[A-Za-z0-9]')
           status:
             default:
               observedGeneration: -1
@@ -228,6 +250,7 @@ spec:
         type: object
     selectableFields:
     - jsonPath: .spec.componentRef.name
+    - jsonPath: .spec.digest
     served: true
     storage: true
     subresources:

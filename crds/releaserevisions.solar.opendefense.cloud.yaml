@@ -74,7 +74,7 @@ spec:
                 - version
                 type: object
               componentRef:
-                description: As in the ComponentVersion.
+                description: The Component of the ComponentVersion.
                 properties:
                   name:
                     description: Name of the object.

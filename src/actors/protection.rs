@@ -259,7 +259,12 @@ async fn refers(
         "RegistryBinding" => any::<api::RegistryBinding>(app, namespace, field, name).await?,
         "ReleaseBinding" => any::<api::ReleaseBinding>(app, namespace, field, name).await?,
         "Profile" => any::<api::Profile>(app, namespace, field, name).await?,
-        "ComponentVersion" => any::<api::ComponentVersion>(app, namespace, field, name).await?,
+        "ComponentVersion" => {
+            // No field selector finds the Component that a version without the reference belongs to.
+            any::<api::ComponentVersion>(app, namespace, field, name).await?
+                || (app.api.list_by::<api::ComponentVersion>(namespace, field, "").await?.iter())
+                    .any(|version| version.spec.component() == *name.name)
+        }
         // An unknown referrer is a bug in this program. Keeping the finalizer is the safe choice.
         _ => true,
     })

@@ -233,7 +233,7 @@ fn unreadable(sim: &Simulation, name: &str) -> Option<String> {
 fn invalid_specs() -> Vec<(&'static str, Value, &'static str)> {
     let chart = json!({ "chart": { "repository": "ghcr.io/charts/web", "tag": "1.0.0" } });
     vec![
-        ("ComponentVersion", json!({}), "componentRef"),
+        ("ComponentVersion", json!({}), "tag"),
         (
             "ComponentVersion",
             json!({

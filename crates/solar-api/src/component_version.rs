@@ -11,7 +11,7 @@ use crate::schema;
 use crate::shared::LocalReference;
 
 /// A version of a Component: its resources, and which of them is installed.
-#[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
     group = "solar.opendefense.cloud",
     version = "v1alpha1",
@@ -23,6 +23,7 @@ use crate::shared::LocalReference;
     category = "solar",
     doc = "A version of a Component: its resources, and which of them is installed.",
     selectable = ".spec.componentRef.name",
+    selectable = ".spec.digest",
     printcolumn(name = "Component", type_ = "string", json_path = ".spec.componentRef.name"),
     printcolumn(name = "Tag", type_ = "string", json_path = ".spec.tag"),
     printcolumn(
@@ -35,11 +36,17 @@ use crate::shared::LocalReference;
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"Available\")].reason"
     ),
+    printcolumn(name = "Component Name", type_ = "string", json_path = ".spec.componentName", priority = 1),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
+#[x_kube(
+    validation = Rule::new("has(self.componentRef) || has(self.componentName) && self.componentName.matches('[A-Za-z0-9]')")
+        .message("a ComponentVersion needs the name of its component: set spec.componentRef or spec.componentName")
+)]
 pub struct ComponentVersionSpec {
-    /// The component, in this namespace.
+    /// The Component, in this namespace. Without it, the version needs `componentName`, and no Component has to exist.
+    #[serde(default, skip_serializing_if = "LocalReference::is_empty")]
     pub component_ref: LocalReference,
     /// Version tag of the component.
     #[schemars(length(min = 1, max = 128))]
@@ -53,6 +60,14 @@ pub struct ComponentVersionSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]
     pub registry: Option<String>,
+    /// Scheme of that registry, such as `https`. This controller does not use it: the Registry decides on the protocol.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    pub scheme: Option<String>,
+    /// The repository prefix, followed by the component name. It only counts if `namespace` is not set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub repository: Option<String>,
     /// Repository prefix of the component descriptor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
@@ -65,6 +80,33 @@ pub struct ComponentVersionSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub digest: Option<String>,
+}
+
+impl ComponentVersionSpec {
+    /// Returns the name of its Component: that in `componentRef`, or else the [name for](component_object_name) `componentName`.
+    ///
+    /// It is part of the workload's identity. It is empty if the version has neither field, which the API server refuses.
+    pub fn component(&self) -> String {
+        if self.component_ref.is_empty() {
+            component_object_name(self.component_name.as_deref().unwrap_or_default())
+        } else {
+            self.component_ref.name.clone()
+        }
+    }
+}
+
+/// Returns the name that SolAr gives to the Component of an OCM component: `acme-example-web` for `acme.example/web`.
+pub fn component_object_name(component_name: &str) -> String {
+    /// From this length on, the name is cut, and ends with a hash.
+    const LONG: usize = 57;
+    let lower = component_name.to_lowercase();
+    let words = lower.split(|it: char| !it.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
+    let plain = words.collect::<Vec<_>>().join("-");
+    let Some(start) = plain.get(..LONG) else { return plain };
+    let fnv = component_name
+        .bytes()
+        .fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
+    format!("{start}-{fnv:x}")
 }
 
 /// Address of a resource, and how to install it.

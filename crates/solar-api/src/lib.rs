@@ -45,7 +45,7 @@ pub use chart::{ChartSource, ChartStatus, HelmRepository, WithdrawnVersion};
 pub use component::{Component, ComponentPackage, ComponentSpec, ComponentStatus};
 pub use component_version::{
     ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint, EntrypointType, HelmResource,
-    ResourceAccess,
+    ResourceAccess, component_object_name,
 };
 pub use defaults::Defaults;
 pub use discovery::{DiscoveryFilter, DiscoveryStatus, SkippedVersion};

@@ -63,7 +63,7 @@ pub struct ReleaseRevisionSpec {
     /// As in the Release.
     #[serde(flatten)]
     pub settings: WorkloadSettings,
-    /// As in the ComponentVersion.
+    /// The Component of the ComponentVersion.
     pub component_ref: LocalReference,
     /// As in the ComponentVersion.
     #[schemars(schema_with = "schema::bounded_map::<ResourceAccess>")]
@@ -85,7 +85,7 @@ impl ReleaseRevisionSpec {
             overrides: release.overrides.clone(),
             values_from_target: release.values_from_target.clone(),
             settings: WorkloadSettings { helm: release.helm.clone(), ..release.settings() },
-            component_ref: version.component_ref.clone(),
+            component_ref: LocalReference { name: version.component() },
             resources: version.resources.clone(),
             entrypoint: version.entrypoint.clone(),
         }
@@ -109,13 +109,9 @@ impl ReleaseRevisionSpec {
     pub fn component_version(&self) -> ComponentVersionSpec {
         ComponentVersionSpec {
             component_ref: self.component_ref.clone(),
-            tag: String::new(),
             resources: self.resources.clone(),
             entrypoint: self.entrypoint.clone(),
-            registry: None,
-            namespace: None,
-            component_name: None,
-            digest: None,
+            ..ComponentVersionSpec::default()
         }
     }
 }

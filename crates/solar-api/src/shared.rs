@@ -45,6 +45,13 @@ pub struct LocalReference {
     pub name: String,
 }
 
+impl LocalReference {
+    /// Returns whether it names nothing, as in a field that is not set.
+    pub fn is_empty(&self) -> bool {
+        self.name.is_empty()
+    }
+}
+
 /// What the object waits for or fails because of, for programs. The conditions say it for people.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[schemars(extend("x-kubernetes-map-type" = "atomic"))]

@@ -108,14 +108,18 @@ impl Branches<'_> {
             }
             "Component" => {
                 self.snapshot.ask(Query::all("Registry", Some(name.namespace.clone())));
+                // A version without the reference may belong to it, too.
+                let without_reference = Query::all("ComponentVersion", Some(name.namespace.clone()));
+                self.snapshot
+                    .ask(Query { fields: "spec.componentRef.name=".to_owned(), ..without_reference });
                 let key = IndexKey::Component(name.clone());
                 let versions =
                     self.referrers("ComponentVersion", "componentRef.name", name, &key, Scope::Namespace);
                 root.with(needed).with(plain(versions, "ComponentVersion"))
             }
             "ComponentVersion" => {
-                let component =
-                    cache.component_versions.get(name).map(|it| Object::new("Component", &it.component));
+                let version = cache.component_versions.get(name).filter(|it| it.needs_component);
+                let component = version.map(|it| Object::new("Component", &it.component));
                 let key = IndexKey::ComponentVersion(name.clone());
                 let releases =
                     self.referrers("Release", "componentVersionRef.name", name, &key, Scope::Everywhere);

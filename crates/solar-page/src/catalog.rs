@@ -75,7 +75,7 @@ fn component(snapshot: &Snapshot, filter: &Filter, name: &ObjectName) -> Markup 
             h3 { span.soft { (text(&name.namespace)) "/" } (text(&name.name)) }
             @if let Some(component) = component {
                 p.soft { (text(&component.registry.to_string())) @if component.package.is_some() { " · from a package" } @else { "/" (text(&component.repository)) } }
-            } @else if snapshot.is_missing(&Object::new("Component", name)) {
+            } @else if versions.iter().any(|(it, _)| it.needs_component) && snapshot.is_missing(&Object::new("Component", name)) {
                 p { (badge(Phase::Failed, "The Component does not exist")) }
             }
             @if let Some(it) = condition::find(&conditions, discovered::TYPE).filter(|it| it.status != "True") {

@@ -229,13 +229,9 @@ impl Workload {
         let spec = spec.with_settings(config.settings.clone());
         let version = api::ComponentVersionSpec {
             component_ref: api::LocalReference { name: config.input.component.name.clone() },
-            tag: String::new(),
             resources: config.input.resources.iter().map(|(name, it)| (name.clone(), it.access())).collect(),
             entrypoint: config.input.entrypoint.clone(),
-            registry: None,
-            namespace: None,
-            component_name: None,
-            digest: None,
+            ..Default::default()
         };
         let setup = setup(
             &spec,

@@ -189,6 +189,7 @@ pub(super) async fn create_version(
         namespace: location.and_then(|it| it.prefix).map(Into::into),
         component_name: location.map(|it| it.name.to_owned()),
         digest: Some(found.digest.as_ref().unwrap_or(digest).to_string()),
+        ..ComponentVersionSpec::default()
     };
     let mut object = ComponentVersion::new("", spec.clone());
     let labels = [(COMPONENT_LABEL, label(&component.name)), (DIGEST_LABEL, label(hex(digest)))];
@@ -206,9 +207,11 @@ pub(super) async fn create_version(
     let address = |spec: &ComponentVersionSpec| {
         let chart =
             spec.resources.get(&spec.entrypoint.resource_name).filter(|_| spec.component_name.is_none());
+        let at = solar_core::component_version::DescriptorLocation::from(spec);
+        let prefix = at.prefix(at.component_name.as_deref().unwrap_or_default());
         (
             spec.registry.clone(),
-            spec.namespace.clone(),
+            prefix.ok().map(|prefix| prefix.unwrap_or_default().to_owned()),
             spec.component_name.clone(),
             chart.map(|it| it.repository.clone()),
         )
@@ -219,7 +222,7 @@ pub(super) async fn create_version(
     let own_chart = package_chart(&object);
     let is_same = |version: &ComponentVersion| {
         let existing = &version.spec;
-        (&existing.component_ref, &existing.tag) == (&spec.component_ref, &spec.tag)
+        (existing.component(), &existing.tag) == (spec.component(), &spec.tag)
             && package_chart(version) == own_chart
             && (existing.digest.is_none() || address(existing) == address(&spec))
     };

@@ -282,6 +282,34 @@ fn solars_objects_are_completed_and_those_of_users_stay_as_they_are() {
 }
 
 #[test]
+fn a_version_without_a_component_is_checked_and_released_and_not_discovered_again() {
+    on_paused_time(|| async {
+        let (sim, user) = start().await;
+        let digest = user.simple("team/component-descriptors/a.io/web", "1.0.0").await;
+        let mut spec = version(&sim, "web-1")["spec"].take();
+        let own = json!({
+            "componentRef": null, "componentName": "a.io/web", "scheme": "http", "registry": REGISTRY,
+            "repository": "team/a.io/web", "digest": digest,
+        });
+        json_patch::merge(&mut spec, &own);
+        sim.server.install(object("ComponentVersion", "fleet", "a-io-web-1-0-0", spec)).unwrap();
+        let change = json!({ "spec": { "componentVersionRef": { "name": "a-io-web-1-0-0" } } });
+        sim.patch("releases", "fleet", "web", change).await;
+        test_support::scene::install_target(&sim, "one", "charts");
+        sim.until("the version is available and delivered", |sim| {
+            let available = sim.condition("ComponentVersion", "fleet", "a-io-web-1-0-0", "Available");
+            sim.all_ready() && available.is_some_and(|(status, ..)| status == "True")
+        })
+        .await;
+        let task = sim.server.objects("RenderTask").find(|it| it["spec"]["type"] == "release").unwrap();
+        assert_eq!(task["spec"]["release"]["input"]["component"]["name"], "a-io-web");
+        scan(&sim, json!({})).await;
+        assert_eq!(names(&sim), ["a-io-web-1-0-0"]);
+        assert_eq!(version(&sim, "a-io-web-1-0-0")["metadata"]["generation"], 1);
+    });
+}
+
+#[test]
 fn versions_whose_names_collide_each_get_an_object_of_their_own() {
     on_paused_time(|| async {
         let (mut sim, user) = start().await;

@@ -10,7 +10,6 @@ const REQUIRED: [(&str, &[&str]); 12] = [
     (
         "ComponentVersion",
         &[
-            "/componentRef",
             "/componentRef/name",
             "/tag",
             "/resources",
@@ -63,7 +62,7 @@ const REQUIRED: [(&str, &[&str]); 12] = [
 ];
 
 /// Kind, field, and its maximum length.
-const LONGEST: [(&str, &str, usize); 45] = [
+const LONGEST: [(&str, &str, usize); 47] = [
     ("Component", "/registry", 300),
     ("Component", "/repository", 1024),
     ("ComponentVersion", "/componentRef/name", 253),
@@ -72,6 +71,8 @@ const LONGEST: [(&str, &str, usize); 45] = [
     ("ComponentVersion", "/namespace", 1024),
     ("ComponentVersion", "/componentName", 1024),
     ("ComponentVersion", "/digest", 256),
+    ("ComponentVersion", "/scheme", 32),
+    ("ComponentVersion", "/repository", 1024),
     ("ComponentVersion", "/resources/chart/repository", 1024),
     ("ComponentVersion", "/resources/chart/tag", 256),
     ("ComponentVersion", "/resources/chart/helm/name", 250),
@@ -134,6 +135,19 @@ fn exactly_the_required_fields_must_be_present(server: ServerKind) {
     });
 }
 
+fn a_version_without_a_component_needs_a_name_with_a_letter_or_a_digit(server: ServerKind) {
+    server.run(async |api| {
+        let (plural, spec) = good_of("ComponentVersion");
+        let spec = with(spec, "/componentRef", &Value::Null);
+        for (name, is_taken) in [("", false), (" /.", false), ("acme.example/web", true)] {
+            let spec = with(spec.clone(), "/componentName", &json!(name));
+            let said = api.create(plural, &object("ComponentVersion", "nameless", &spec)).await.err();
+            let advice = said.map(|said| said.contains("set spec.componentRef or spec.componentName"));
+            assert_eq!(advice, (!is_taken).then_some(true), "{name:?}");
+        }
+    });
+}
+
 fn values_that_are_too_long_are_refused(server: ServerKind) {
     server.run(async |api| {
         for (number, (kind, pointer, longest)) in LONGEST.into_iter().enumerate() {
@@ -155,5 +169,6 @@ fn values_that_are_too_long_are_refused(server: ServerKind) {
 
 on_both_servers! {
     exactly_the_required_fields_must_be_present,
+    a_version_without_a_component_needs_a_name_with_a_letter_or_a_digit,
     values_that_are_too_long_are_refused,
 }

@@ -328,6 +328,8 @@ fn catalog() -> Vec<Full> {
                 "resources": { "chart": resource() },
                 "entrypoint": { "resourceName": "chart", "type": "kro" },
                 "registry": "ghcr.io",
+                "scheme": "https",
+                "repository": "a/example.com/web",
                 "namespace": "a",
                 "componentName": "example.com/web",
                 "digest": "sha256:00",
@@ -338,7 +340,7 @@ fn catalog() -> Vec<Full> {
                 "observedRecheck": "now",
                 "tagDigest": "sha256:01",
             }),
-            cells: json!(["web", "1.0.0", "False", "DescriptorMissing"]),
+            cells: json!(["web", "1.0.0", "False", "DescriptorMissing", "example.com/web"]),
         },
         Full {
             kind: "Registry",
@@ -757,6 +759,7 @@ fn a_selectable_field_finds_only_matching_objects(server: ServerKind) {
     server.run(async |api| {
         for (kind, pointer) in [
             ("ComponentVersion", "/componentRef/name"),
+            ("ComponentVersion", "/digest"),
             ("RegistryBinding", "/targetRef/name"),
             ("RegistryBinding", "/registryRef/name"),
             ("Release", "/componentVersionRef/name"),

@@ -64,6 +64,7 @@ const ONE_INPUT: &str = "spec: Invalid value: spec.release is required with type
 const NO_FLAVOR: &str = "spec: Invalid value: spec.flavor is required with spec.webhookPath: set flavor to \
                          the kind of registry that sends the webhook, or remove webhookPath";
 
+const NO_NAME: &str = "spec: Invalid value: a ComponentVersion needs the name of its component: set spec.componentRef or spec.componentName";
 const ONE_CHART: &str =
     "spec: Invalid value: a Release needs either spec.chart or spec.componentVersionRef: set exactly one";
 const NO_NAMESPACE: &str = "spec: Invalid value: spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there";
@@ -141,6 +142,7 @@ pub fn rules() -> Vec<Rule> {
             too_many("spec.release.input.resources"),
         ),
         ("Component", "/repository", json!("a"), Value::Null, "spec: Invalid value: a Component needs spec.repository or spec.helmRepository, or spec.package without spec.semver".into()),
+        ("ComponentVersion", "/componentRef", json!({ "name": "a" }), Value::Null, NO_NAME.into()),
         ("Release", "/componentVersionRef", json!({ "name": "a" }), Value::Null, ONE_CHART.into()),
         ("Release", "/chart", Value::Null, json!({ "url": "oci://h/web", "version": "1.x" }), ONE_CHART.into()),
         ("Release", "/defaults", Value::Null, json!("Safe"), NO_NAMESPACE.into()),

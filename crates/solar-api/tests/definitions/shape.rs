@@ -13,8 +13,8 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
         (
             "ComponentVersion",
             "cv",
-            &["Component", "Tag", "Available", "Reason"],
-            &[".spec.componentRef.name"],
+            &["Component", "Tag", "Available", "Reason", "(Component Name)"],
+            &[".spec.componentRef.name", ".spec.digest"],
         ),
         ("Registry", "reg", &["Hostname", "Ready", "Reason", "Plain HTTP"], &[]),
         (

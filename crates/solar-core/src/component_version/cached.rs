@@ -25,6 +25,8 @@ pub struct CachedComponentVersion {
     pub meta: Meta,
     /// The component, in the version's namespace.
     pub component: ObjectName,
+    /// Whether `spec.componentRef` names it. Otherwise it does not have to exist.
+    pub needs_component: bool,
     /// Version tag.
     pub tag: Box<str>,
     /// Hash of the resources.
@@ -85,12 +87,33 @@ pub struct DescriptorLocation {
     pub registry: Option<Hostname>,
     /// Repository that precedes the component descriptors, without slashes at the ends.
     pub namespace: Option<Box<str>>,
+    /// That prefix and the name of the component as one path.
+    pub repository: Option<Box<str>>,
     /// Name after `component-descriptors/`.
     pub component_name: Option<Box<str>>,
     /// Digest of the manifest.
     pub digest: Option<Box<str>>,
     /// The repository of the entrypoint on the host, if it has that digest: a plain chart is its own descriptor.
     pub chart: Option<Box<str>>,
+}
+
+impl DescriptorLocation {
+    /// Returns the prefix that the version states for the descriptors of the component `name`. It may be empty.
+    ///
+    /// # Errors
+    /// Returns `spec.repository` if the prefix depends on it, and it does not end with `name`.
+    pub fn prefix(&self, name: &str) -> Result<Option<&str>, &str> {
+        fn before<'a>(path: &'a str, end: &str) -> Option<&'a str> {
+            let start = path.strip_suffix(end)?;
+            if start.is_empty() { Some(start) } else { start.strip_suffix('/') }
+        }
+        let (None, Some(repository)) = (&self.namespace, self.repository.as_deref()) else {
+            return Ok(self.namespace.as_deref());
+        };
+        let prefix = before(repository, name).ok_or(repository)?;
+        // The repository of a Component has this segment, and may have been copied.
+        Ok(Some(before(prefix, super::availability::DESCRIPTORS).unwrap_or(prefix)))
+    }
 }
 
 impl From<&api::ComponentVersionSpec> for DescriptorLocation {
@@ -109,6 +132,7 @@ impl From<&api::ComponentVersionSpec> for DescriptorLocation {
             chart: chart.map(Into::into),
             registry: host.as_deref().or(filled(spec.registry.as_deref())).map(Hostname::parse),
             namespace: path(spec.namespace.as_deref()).map(Into::into),
+            repository: path(spec.repository.as_deref()).map(Into::into),
             component_name: path(spec.component_name.as_deref()).map(Into::into),
             digest: digest.map(Into::into),
         }
@@ -141,7 +165,8 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             chart_address: chart_address.into(),
             chart_version: helm.map_or(&spec.tag, |helm| &helm.version).as_str().into(),
             is_pinned,
-            component: meta.name.sibling(spec.component_ref.name.as_str()),
+            component: meta.name.sibling(spec.component()),
+            needs_component: !spec.component_ref.is_empty(),
             tag: spec.tag.as_str().into(),
             resources: PayloadHash::of(&spec.resources),
             repositories,

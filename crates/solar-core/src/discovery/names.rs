@@ -2,9 +2,6 @@
 
 use crate::hash::hash8;
 
-/// SolAr adds a hash to the name of a Component from this length on.
-const LONG: usize = 57;
-
 /// Returns `text` as a DNS label of at most `limit` characters.
 pub fn sanitize(text: &str, limit: usize) -> String {
     let text = text.to_lowercase();
@@ -16,11 +13,7 @@ pub fn sanitize(text: &str, limit: usize) -> String {
 
 /// Returns the names for the Component of `name`, whose descriptors are at `address`.
 pub fn component(name: &str, address: &str) -> [String; 2] {
-    let plain = sanitize(name, 63);
-    let fnv =
-        name.bytes().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
-    let solar = plain.get(..LONG).map_or_else(|| plain.clone(), |start| format!("{start}-{fnv:x}"));
-    [solar, format!("{}-{}", sanitize(name, 54), hash8(address))]
+    [solar_api::component_object_name(name), format!("{}-{}", sanitize(name, 54), hash8(address))]
 }
 
 /// Returns the names for a ComponentVersion of the component `name`. `component` is the name of its object.

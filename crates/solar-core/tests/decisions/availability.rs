@@ -388,6 +388,41 @@ fn the_registry_with_the_longest_path_around_the_descriptor_has_its_credentials(
 }
 
 #[test]
+fn the_prefix_is_what_precedes_the_name_in_the_repository_unless_the_namespace_is_set() {
+    let cache = cache(Some("descriptors.example"));
+    for (repository, namespace, wanted) in [
+        ("ocm/acme.org/web", None, Some("ocm/")),
+        ("/a/b/acme.org/web/", None, Some("a/b/")),
+        ("acme.org/web", None, Some("")),
+        ("", None, Some("")),
+        ("ocm/component-descriptors/acme.org/web", None, Some("ocm/")),
+        ("ocm/acme.org/web", Some("other"), Some("other/")),
+        ("ocm/not-acme.org/web", None, None),
+        ("ocm", None, None),
+    ] {
+        let version = version(|version| {
+            version.spec.component_ref.name.clear();
+            version.spec.repository = Some(repository.into());
+            version.spec.namespace = namespace.map(Into::into);
+        });
+        let wanted = wanted.map(|prefix| format!("{prefix}component-descriptors/acme.org/web")).ok_or_else(|| {
+            Finding::Failed(format!(
+                "spec.repository {repository:?} does not end with the component name \"acme.org/web\": correct one of them"
+            ))
+        });
+        assert_eq!(subject(&cache, &version).map(|it| it.repository.to_string()), wanted, "{repository}");
+    }
+}
+
+#[test]
+fn a_version_without_a_reference_belongs_to_the_component_that_discovery_would_create() {
+    for (reference, wanted) in [("web", ("web", true)), ("", ("acme-org-web", false))] {
+        let version = version(|version| version.spec.component_ref.name = reference.into());
+        assert_eq!((&*version.component.name, version.needs_component), wanted);
+    }
+}
+
+#[test]
 fn a_registry_of_another_namespace_does_not_count() {
     let mut cache = cache(None);
     cache.insert(CachedRegistry::from(&registry("other", "r", "descriptors.example")));

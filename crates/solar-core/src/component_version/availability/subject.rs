@@ -121,7 +121,12 @@ fn descriptor_repository(
         .filter(|component| component.registry == *named)
         .and_then(|component| split(&component.repository))
         .and_then(|(prefix, its_name)| prefix.filter(|_| its_name == name));
-    let repository = match descriptor.namespace.as_deref().or(inherited) {
+    let stated = descriptor.prefix(name).map_err(|repository| {
+        Finding::Failed(format!(
+            "spec.repository {repository:?} does not end with the component name {name:?}: correct one of them"
+        ))
+    })?;
+    let repository = match stated.or(inherited).filter(|prefix| !prefix.is_empty()) {
         Some(namespace) => format!("{namespace}/{DESCRIPTORS}/{name}"),
         None => format!("{DESCRIPTORS}/{name}"),
     };
