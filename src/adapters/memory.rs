@@ -27,6 +27,8 @@ pub enum Need {
     Bytes(usize),
     /// It finds out while it runs.
     Unknown,
+    /// It finds out while it runs, and a limit of its own bounds how many run at once. So it begins without a share.
+    Little,
     /// The large share, so that it runs alone.
     Alone,
 }
@@ -67,6 +69,10 @@ pub struct Reservation {
 }
 
 impl Reservation {
+    fn without_share(bytes: usize) -> Self {
+        Self { allowance: Allowance::new(bytes, ADVICE), is_alone: false, _share: None }
+    }
+
     /// Returns what the next attempt needs, if this one has outgrown its share. Its result must not be used then.
     pub fn outgrown(&self) -> Option<Need> {
         self.allowance.wanted().filter(|_| !self.is_alone).map(Need::Bytes)
@@ -96,13 +102,8 @@ impl Budget {
     pub async fn reserve(&self, flow: &Flow, need: Need) -> Reservation {
         let [smaller @ .., large] = &self.0;
         let shares = match need {
-            Need::Bytes(..=NEGLIGIBLE) => {
-                return Reservation {
-                    allowance: Allowance::new(NEGLIGIBLE, ADVICE),
-                    is_alone: false,
-                    _share: None,
-                };
-            }
+            Need::Bytes(..=NEGLIGIBLE) => return Reservation::without_share(NEGLIGIBLE),
+            Need::Little => return Reservation::without_share(NEGLIGIBLE.max(smaller[0].bytes / 4)),
             Need::Bytes(bytes) => smaller.iter().find(|shares| bytes <= shares.bytes).unwrap_or(large),
             Need::Unknown => &smaller[0],
             Need::Alone => large,
@@ -198,6 +199,18 @@ mod tests {
             );
         }
         assert_eq!([144, 145].map(|size| budget.admit(size * MIB).is_ok()), [true, false]);
+    }
+
+    #[test]
+    fn work_that_begins_without_a_share_never_waits_and_needs_one_to_grow() {
+        for (size, kib) in [(8, 512), (256, 512), (1024, 2048)] {
+            let (budget, a) = (Budget::new(size * MIB), flow("a"));
+            let held: Vec<_> =
+                (0..99).filter_map(|_| budget.reserve(&a, Need::Little).now_or_never()).collect();
+            assert_eq!((held.len(), held[0].allowance.left()), (99, kib << 10), "{size} MiB");
+            assert!(held[0].allowance.exceed().is_err());
+            assert_eq!(held[0].outgrown(), Some(Need::Bytes((kib << 10) + 1)), "{size} MiB");
+        }
     }
 
     #[test]

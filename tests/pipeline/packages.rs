@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use http::HeaderMap;
 use krm::{FunctionError, FunctionOutput, FunctionRequest, FunctionRunner};
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb, WatchFault};
@@ -15,6 +16,7 @@ use solar_api::names::LAST_APPLIED_ANNOTATION;
 use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root::{self, Running, State};
 use solar_controller::adapters::kubernetes::Api;
+use solar_controller::adapters::memory::Need;
 use solar_controller::http::debug::Debug;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
 use test_support::{PATIENCE, Simulation, on_paused_time, options, ports, test_servers};
@@ -1451,6 +1453,29 @@ fn a_published_revision_without_a_status_gets_a_complete_one() {
             })
             .await;
         assert!(scene.object("PackageRevision", "web-v1")["status"]["resourcesSizeBytes"].is_number());
+        scene.sim.shut_down().await;
+    });
+}
+
+#[test]
+fn only_a_large_package_waits_while_its_namespace_has_no_share_of_the_memory() {
+    on_paused_time(|| async {
+        let mut scene = Scene::new();
+        scene.rendered("web", "web", "other:v1").await;
+        let (app, flow) = (scene.sim.running.app.clone(), ["fleet".into(), "functions".into()]);
+        let held: Vec<_> =
+            (0..99).filter_map(|_| app.memory.reserve(&flow, Need::Unknown).now_or_never()).collect();
+        let runs = |scene: &Scene| scene.functions.runs.load(Ordering::Relaxed);
+        let before = runs(&scene);
+        scene.edit("web", "README.md", "small").await;
+        scene.until("the small package is rendered", |it| runs(it) > before && it.is_rendered("web")).await;
+        scene.edit("web", "README.md", &"large ".repeat(40_000)).await;
+        test_support::scene::pass(Duration::from_secs(20)).await;
+        assert_eq!(runs(&scene), before + 1);
+        drop(held);
+        scene
+            .until("the large package is rendered", |it| runs(it) > before + 1 && it.is_rendered("web"))
+            .await;
         scene.sim.shut_down().await;
     });
 }
