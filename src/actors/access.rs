@@ -9,6 +9,7 @@ use std::sync::{Arc, PoisonError};
 
 use k8s_openapi::api::core::v1::Secret;
 use oci_registry::{Credentials, Endpoint, OciError, OciErrorKind, Operation};
+use solar_api::{RenderArtifact, RenderArtifactSpec};
 use solar_core::cache::Cache;
 use solar_core::coordinates::Coordinates;
 use solar_core::credential::{self, CredentialError};
@@ -254,6 +255,9 @@ pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Optio
         let last = app.last_secrets.lock().unwrap_or_else(PoisonError::into_inner);
         last.left_access(&app.cache.read(), artifact)?
     };
+    if left.is_revoked && !is_swept_away(app, artifact).await {
+        return None;
+    }
     let (registry, found) = match read_secret(app, left.registry.solar_secret.as_ref()?).await {
         Ok(found) if left.may_read_secret => (left.registry, found),
         Err(AccessError::SecretNotFound(_)) => left.last?,
@@ -273,6 +277,20 @@ pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Optio
         Some(Endpoint::anonymous(host, registry.plain_http).with_credentials(credentials))
     };
     Some([endpoint(&registry.hostname.host)?, endpoint(base_url)?])
+}
+
+/// Returns whether the namespace or the CRD of `artifact` is being deleted. Without an answer, the next attempt asks again.
+async fn is_swept_away(app: &App, artifact: &CachedRenderArtifact) -> bool {
+    let (name, at) = (&artifact.meta.name, &artifact.coordinates);
+    let spec = RenderArtifactSpec {
+        base_url: at.base_url.to_string(),
+        repository: at.repository.to_string(),
+        tag: at.tag.to_string(),
+        render_task_ref: name.name.to_string(),
+        registry_ref: None,
+    };
+    let closed = app.api.is_closed_to(name, &RenderArtifact::new(&name.name, spec)).await;
+    closed.inspect_err(|error| tracing::debug!(%error, "the remembered grant is not used")).unwrap_or(false)
 }
 
 /// Returns a Secret that is at most a second old.

@@ -85,14 +85,34 @@ fn deleting_a_namespace_deletes_its_tags_if_the_credentials_are_in_another_names
 fn deleting_a_namespace_together_with_its_grant_deletes_its_tags() {
     on_paused_time(|| async {
         let sim = with_all_kinds("platform").await;
-        // This Registry has the same hostname, and could be used instead.
-        sim.delete(&format!("{HERE}/registries/charts")).await;
         delete_all(&sim, "platform", "ReferenceGrant", "referencegrants").await;
         sim.delete("/api/v1/namespaces/fleet").await;
         until_namespace_is_gone(&sim, "fleet").await;
         assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0));
         sim.shut_down().await;
     });
+}
+
+#[test]
+fn a_revoked_grant_stops_the_cleanup_until_the_namespace_or_the_crd_is_deleted() {
+    let crd =
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/renderartifacts.solar.opendefense.cloud";
+    for deleted in ["/api/v1/namespaces/fleet", crd] {
+        on_paused_time(move || async move {
+            let sim = with_all_kinds("platform").await;
+            let tags = sim.tags();
+            delete_all(&sim, "platform", "ReferenceGrant", "referencegrants").await;
+            pass(Duration::from_secs(60)).await;
+            delete_all(&sim, "fleet", "Target", "targets").await;
+            let (reason, message) = scene::until_cleanup_fails(&sim).await;
+            assert!(reason == "AuthFailed" && message.contains("no ReferenceGrant"), "{reason}: {message}");
+            pass(Duration::from_secs(3_600)).await;
+            assert_eq!(sim.tags(), tags);
+            sim.delete(deleted).await;
+            sim.until("the tags are gone", |sim| sim.tags().is_empty()).await;
+            sim.shut_down().await;
+        });
+    }
 }
 
 /// Clusters pull images from the same host with a Secret of their own.
@@ -355,7 +375,8 @@ async fn delete_all(sim: &Simulation, namespace: &str, kind: &str, plural: &str)
     }
 }
 
-/// Without the Registry, its Secret and the grants, the controller uses the credentials that it remembers.
+/// Without the Registry and its Secret, the controller uses the credentials that it remembers. The grant that it remembers
+/// only counts when the namespace goes, too.
 #[test]
 fn deleting_kinds_in_any_order_leaves_nothing() {
     for seed in 0..16_u64 {
@@ -377,6 +398,9 @@ fn deleting_kinds_in_any_order_leaves_nothing() {
             for (namespace, kind, plural) in order {
                 delete_all(&sim, namespace, kind, plural).await;
                 pass(Duration::from_millis(rng.u64(0..4_000))).await;
+            }
+            if in_other_namespace {
+                sim.delete("/api/v1/namespaces/fleet").await;
             }
             sim.until(&format!("{context}: nothing is left"), |sim| {
                 left(sim).is_empty() && sim.tags().is_empty()

@@ -204,6 +204,46 @@ fn a_cleanup_attempt_on_a_slow_registry_times_out_after_thirty_seconds_and_is_re
 }
 
 #[test]
+fn a_deletion_that_takes_almost_thirty_seconds_succeeds_at_the_first_attempt() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        sim.store.set_access(Access::Open);
+        sim.store.set_faults(|info| match info.operation {
+            RegistryOperation::DeleteTag => Fault::Latency(Duration::from_secs(29)),
+            _ => Fault::None,
+        });
+        delete_target(&sim, "one").await;
+        until_all_gone(&sim).await;
+        assert_eq!(notes(&sim, "OCICleanupFailed"), Vec::<String>::new());
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_tag_is_not_pushed_for_thirty_seconds_after_the_controller_has_given_up_on_its_deletion() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        sim.store.set_access(Access::Open);
+        let mut is_first = true;
+        let traffic = Traffic::with_faults(&sim, move |info| {
+            let is_deletion = info.operation == RegistryOperation::DeleteTag && info.repository == RELEASE;
+            if is_deletion && std::mem::take(&mut is_first) { Fault::Hang } else { Fault::None }
+        });
+        delete_target(&sim, "one").await;
+        until_cleanup_fails(&sim).await;
+        install_second(&sim, "charts");
+        sim.until("the second Target is ready", |sim| is_ready(sim, "two")).await;
+        let first = |operation| {
+            let mut seen = traffic.seen().into_iter();
+            seen.find(|it| it.info.operation == operation && it.info.repository == RELEASE).unwrap().at
+        };
+        let pause = first(RegistryOperation::PutManifest) - first(RegistryOperation::DeleteTag);
+        assert!(pause >= Duration::from_secs(59), "{pause:?}");
+        sim.shut_down().await;
+    });
+}
+
+#[test]
 fn a_cleanup_that_was_killed_after_pushing_the_marker_is_finished_by_the_next_controller() {
     on_paused_time(|| async {
         let mut sim = ready().await;
@@ -317,7 +357,7 @@ fn an_undeletable_tag_is_not_reused_unless_its_content_was_verified() {
 }
 
 #[test]
-fn a_cleanup_without_credentials_uses_those_of_a_target_that_needs_the_tag() {
+fn a_cleanup_on_an_earlier_hostname_does_not_block_a_target_that_needs_the_tag() {
     on_paused_time(|| async {
         let sim = ready().await;
         // The Target is suspended, so it does not push to the new host, and nothing has to be cleaned up
@@ -344,6 +384,32 @@ fn a_cleanup_without_credentials_uses_those_of_a_target_that_needs_the_tag() {
         assert!(asked.elapsed() < Duration::from_secs(20), "{:?}", asked.elapsed());
         sim.shut_down().await;
     });
+}
+
+#[test]
+fn a_target_takes_over_a_tag_that_cannot_be_deleted_for_lack_of_a_secret() {
+    for is_lost in [false, true] {
+        on_paused_time(move || async move {
+            let sim = ready().await;
+            let kept = tag(&sim).unwrap();
+            sim.delete("/api/v1/namespaces/fleet/secrets/push").await;
+            pass(Duration::from_secs(60)).await;
+            delete_target(&sim, "one").await;
+            assert_eq!(until_cleanup_fails(&sim).await.0, "AuthFailed");
+            if is_lost {
+                sim.store.remove_tag(RELEASE, &kept);
+            }
+            sim.server.install(secret("fleet", "other", "solar-dev")).unwrap();
+            sim.server.install(registry("fleet", "other", "other")).unwrap();
+            install_second(&sim, "other");
+            sim.until("the second Target is ready", |sim| is_ready(sim, "two")).await;
+            assert_eq!((tag(&sim), sim.store.count(RegistryOperation::DeleteTag)), (Some(kept), 0));
+            // Its binding has named the other Registry.
+            delete_target(&sim, "two").await;
+            sim.until("the release chart is gone", |sim| tag(sim).is_none()).await;
+            sim.shut_down().await;
+        });
+    }
 }
 
 // ---- rejected writes ----

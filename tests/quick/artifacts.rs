@@ -270,15 +270,18 @@ fn a_cleanup_without_a_secret_is_anonymous_and_adding_a_secret_retries_it_at_onc
 }
 
 #[test]
-fn a_cleanup_without_a_secret_uses_that_of_another_registry_with_the_same_hostname() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        sim.server.install(registry("fleet", "second", "push")).unwrap();
-        sim.patch("registries", "fleet", "charts", json!({ "spec": { "solarSecretRef": null } })).await;
-        delete_target(&sim, "one").await;
-        until_all_gone(&sim).await;
-        sim.shut_down().await;
-    });
+fn a_cleanup_never_uses_the_account_of_a_registry_that_nothing_has_named() {
+    for (secret, reason) in [(Value::Null, "DeleteFailed"), (json!({ "name": "gone" }), "AuthFailed")] {
+        on_paused_time(move || async move {
+            let sim = ready().await;
+            let tags = sim.tags();
+            sim.server.install(registry("fleet", "admin", "push")).unwrap();
+            sim.patch("registries", "fleet", "charts", json!({ "spec": { "solarSecretRef": secret } })).await;
+            until_cleanup_is_deep_in_backoff(&sim, reason, &["Secret"]).await;
+            assert_eq!(sim.tags(), tags);
+            sim.shut_down().await;
+        });
+    }
 }
 
 #[test]
@@ -355,8 +358,6 @@ fn a_registry_is_not_deleted_before_its_last_artifact() {
 fn artifacts_need_a_grant_of_their_own_and_creating_it_retries_the_cleanup_at_once() {
     on_paused_time(|| async {
         let sim = ready_with_registry_in_another_namespace().await;
-        // A Registry with the same hostname in the namespace of the artifacts would be enough.
-        sim.delete(&format!("{HERE}/registries/charts")).await;
         let requests = sim.store.log().len();
         let parts = [
             "no ReferenceGrant in namespace platform lets RenderArtifact objects of namespace fleet",

@@ -106,6 +106,10 @@ fn component_version(namespace: &str, name: &str, component: &str, tag: &str) ->
         version["spec"]["registry"] = json!(DESCRIPTOR_HOST);
         version["spec"]["componentName"] = json!(format!("acme.org/{component}"));
         version["spec"]["digest"] = json!(descriptors::digest(component));
+    } else {
+        // As in the SolAr that has no kind Component.
+        version["spec"].as_object_mut().unwrap().remove("componentRef");
+        version["spec"]["componentName"] = json!(format!("acme.org/{component}"));
     }
     version
 }
@@ -162,6 +166,11 @@ pub fn objects(password: u32) -> Vec<Value> {
     objects.push(registry("platform", "charts", SHARED_HOST, Some("push"), "pull-charts"));
     objects.push(registry("platform", "outside", OUTSIDE_HOST, Some("push-outside"), "pull-outside"));
     objects.push(registry("team-b", "own", OWN_HOST, Some("push"), "pull-own"));
+    // Nothing refers to this Registry, so no registry may ever see its account.
+    let mut admin = secret("team-b", "admin", OWN_HOST, password);
+    let config = json!({ "auths": { OWN_HOST: { "username": "admin", "password": "never-used" } } });
+    admin["stringData"][".dockerconfigjson"] = json!(config.to_string());
+    objects.extend([admin, registry("team-b", "admin", OWN_HOST, Some("admin"), "pull-own")]);
     objects.push(registry("team-a", "source-1", "source.example", None, "pull-1"));
     objects.push(registry("team-a", "source-2", "source.example", None, "pull-2"));
     for team in ["team-a", "team-b"] {

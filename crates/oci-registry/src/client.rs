@@ -1,6 +1,7 @@
 //! The operations of the client, mapped to requests of the distribution API.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::{HeaderMap, Method, header};
 
@@ -38,6 +39,8 @@ pub struct RegistryClient {
     pub(super) transport: Arc<dyn Transport>,
     pub(super) downloads: Arc<dyn Downloads>,
     pub(super) timeouts: Timeouts,
+    /// The timeout of a DELETE.
+    pub(super) delete_timeout: Duration,
     pub(super) authorizations: Arc<AuthorizationCache>,
     pub(super) jitter: Option<Arc<Jitter>>,
     pub(super) pauses: Option<Arc<Pauses>>,
@@ -57,6 +60,7 @@ impl RegistryClient {
             transport,
             downloads: Arc::new(InMemory),
             timeouts,
+            delete_timeout: timeouts.write,
             authorizations: Arc::new(AuthorizationCache::new()),
             jitter: None,
             pauses: None,
@@ -79,6 +83,11 @@ impl RegistryClient {
     /// Returns a client whose lists of tags and repositories fail above `bytes`, if that is less than [`LIST_LIMIT`].
     pub fn with_list_limit(&self, bytes: usize) -> Self {
         Self { list_limit: bytes.min(LIST_LIMIT), ..self.clone() }
+    }
+
+    /// Returns a client that waits this long for the response to a DELETE, instead of [`Timeouts::write`].
+    pub fn with_delete_timeout(&self, timeout: Duration) -> Self {
+        Self { delete_timeout: timeout, ..self.clone() }
     }
 
     /// Returns a client without retries, for callers that schedule their own.

@@ -23,8 +23,8 @@ const MAX_REDIRECTS: usize = 5;
 pub struct Timeouts {
     /// HEAD, GET and lists of tags.
     pub read: Duration,
-    /// Uploads, PUT and DELETE. It must be shorter than the 30 s for which the controller treats a write without a
-    /// response as in progress.
+    /// Uploads, PUT and, [by default](RegistryClient::with_delete_timeout), DELETE. It must be shorter than the 30 s for
+    /// which the controller treats a push without a response as in progress.
     pub write: Duration,
 }
 
@@ -101,7 +101,8 @@ impl RegistryClient {
     ) -> Result<R, OciError> {
         let after = match call.access {
             Access::Pull => self.timeouts.read,
-            Access::Push | Access::Delete => self.timeouts.write,
+            Access::Push => self.timeouts.write,
+            Access::Delete => self.delete_timeout,
         };
         let result = tokio::time::timeout(after, work).await;
         result.unwrap_or_else(|_| Err(call.error(OciErrorKind::TimedOut { after })))

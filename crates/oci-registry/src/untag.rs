@@ -56,13 +56,23 @@ impl UntagProgress {
 
     /// Runs a write and records whether it got a response, even if the future is dropped.
     async fn write<T>(&mut self, write: impl Future<Output = Result<T, OciError>>) -> Result<T, OciError> {
-        let earlier = self.unanswered_write.replace(Instant::now());
+        let earlier = self.unanswered_write;
+        let under_way = UnderWay(&mut self.unanswered_write);
         let result = write.await;
-        self.unanswered_write = match &result {
-            Err(error) if error.may_still_take_effect() => Some(Instant::now()),
-            _ => earlier,
-        };
+        drop(under_way);
+        if !result.as_ref().is_err_and(OciError::may_still_take_effect) {
+            self.unanswered_write = earlier;
+        }
         result
+    }
+}
+
+/// Notes when a write stops being awaited. It may have run for long, so its start says little about a late effect.
+struct UnderWay<'a>(&'a mut Option<Instant>);
+
+impl Drop for UnderWay<'_> {
+    fn drop(&mut self) {
+        *self.0 = Some(Instant::now());
     }
 }
 

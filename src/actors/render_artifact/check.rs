@@ -15,7 +15,7 @@ use solar_core::table::IndexKey;
 use solar_core::target::TARGET;
 use solar_core::{layout, schedule, target};
 
-use super::credentials::{any_endpoint, endpoint, other_registries};
+use super::credentials::{any_endpoint, endpoint};
 use super::memory::{Finding, RenderArtifactKind};
 use super::own::{known, write_status};
 use crate::actors::app::App;
@@ -34,18 +34,17 @@ pub(super) fn next_time(app: &App, artifact: &CachedRenderArtifact, interval: Du
 /// Starts a check of the tag.
 pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedRenderArtifact>) {
     let interval = ctx.app.options.artifact.check_interval;
-    let (last_ticket, other_registries) = {
-        let cache = ctx.app.cache.read();
+    let last_ticket = {
         let mut memory = ctx.memory();
         memory.core.check_began();
         memory.core.schedule_check(interval.map(|interval| next_time(&ctx.app, &artifact, interval)));
-        (memory.core.last_ticket(), other_registries(&cache, &artifact, &memory.core.offered_registries()))
+        memory.core.last_ticket()
     };
     let app = ctx.app.clone();
     ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
         let uid = artifact.meta.uid.clone();
         // The Registry may have another hostname by now, while clusters still use this chart.
-        let (found, later) = match any_endpoint(&app, &artifact, &other_registries).await {
+        let (found, later) = match any_endpoint(&app, &artifact).await {
             Ok(endpoint) => match see_complete(&app, &artifact, &endpoint).await {
                 Ok(found) => (Ok(found), later_bootstrap(&app, &artifact, &endpoint).await),
                 Err(failed) => (Err(failed), None),

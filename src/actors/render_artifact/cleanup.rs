@@ -1,6 +1,5 @@
 //! Deletes the tag in a background task, and reports how that went.
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use object_actors::Context;
@@ -18,7 +17,7 @@ use solar_core::object::{Meta, ObjectName};
 use solar_core::render_artifact::{self, CachedRenderArtifact, CleanupProblem, Delay};
 
 use super::api::stays;
-use super::credentials::{any_endpoint, cleanup_fingerprint, other_registries};
+use super::credentials::{any_endpoint, cleanup_fingerprint};
 use super::memory::{CLEANUP_TIMEOUT, Cleaned, Finding, RenderArtifactKind};
 use super::other_hosts;
 use super::own::{emit, event, lock, log_cleanup, with_view, write_status};
@@ -29,11 +28,7 @@ use crate::adapters::kubernetes::ApiError;
 
 /// Starts an attempt to delete the tag.
 pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedRenderArtifact>) {
-    let (fingerprint, other_registries) = {
-        let cache = ctx.app.cache.read();
-        let other_registries = other_registries(&cache, &artifact, &ctx.memory().core.offered_registries());
-        (cleanup_fingerprint(&cache, &artifact, &other_registries), other_registries)
-    };
+    let fingerprint = cleanup_fingerprint(&ctx.app.cache.read(), &artifact);
     let progress = {
         let mut memory = ctx.memory();
         memory.core.cleanup_began(fingerprint);
@@ -45,14 +40,13 @@ pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedR
     };
     let app = ctx.app.clone();
     ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
-        clean_up(&app, &artifact, &other_registries, progress).await.unwrap_or_else(Finding::NotConfirmed)
+        clean_up(&app, &artifact, progress).await.unwrap_or_else(Finding::NotConfirmed)
     });
 }
 
 async fn clean_up(
     app: &App,
     artifact: &CachedRenderArtifact,
-    other_registries: &BTreeSet<ObjectName>,
     progress: Arc<Mutex<UntagProgress>>,
 ) -> Result<Finding, ReconcileError> {
     // This task may have waited a long time for a slow registry, so the earlier reads are no longer valid.
@@ -60,7 +54,7 @@ async fn clean_up(
     // The progress of earlier attempts is written back even if this task is dropped midway.
     let known = lock(&progress).clone();
     let mut carried = Carried { progress: known, home: progress };
-    let attempt = delete_tag(app, &artifact, other_registries, &mut carried.progress);
+    let attempt = delete_tag(app, &artifact, &mut carried.progress);
     let result = match tokio::time::timeout(CLEANUP_TIMEOUT, attempt).await {
         Ok(result) => result,
         Err(_) => Err(CleanupFailure::TimedOut(CLEANUP_TIMEOUT)),
@@ -104,10 +98,9 @@ impl Drop for Carried {
 async fn delete_tag(
     app: &App,
     artifact: &CachedRenderArtifact,
-    other_registries: &BTreeSet<ObjectName>,
     progress: &mut UntagProgress,
 ) -> Result<Cleaned, CleanupFailure> {
-    let endpoint = any_endpoint(app, artifact, other_registries).await?;
+    let endpoint = any_endpoint(app, artifact).await?;
     if let Some(other) = other_hosts::needed_by(app, artifact, &endpoint).await? {
         return Ok(Cleaned::KeptFor(other));
     }
@@ -126,14 +119,16 @@ async fn delete_tag(
     if signed.is_empty() && is_bootstrap && signing::is_on_for(app, artifact.registry.as_ref()) {
         signed.extend(find_signatures(app, &request).await?);
     }
+    // A single slow DELETE may take all the time of the attempt.
+    let registry = app.registry.with_delete_timeout(CLEANUP_TIMEOUT);
     let cleaned = if artifact.is_overwritten() {
         Cleaned::OnlySignatures
     } else {
-        Cleaned::Untagged(untag(&app.registry, &request, progress).await?)
+        Cleaned::Untagged(untag(&registry, &request, progress).await?)
     };
     // In this order, the tag never holds a chart without its signatures.
     for signatures in signed {
-        delete_signatures(&app.registry, &endpoint, request.repository, &signatures, progress).await?;
+        delete_signatures(&registry, &endpoint, request.repository, &signatures, progress).await?;
     }
     Ok(cleaned)
 }
@@ -194,7 +189,13 @@ pub(super) fn cleaned_up(
         longest: retry.longest,
         jitter,
     });
-    memory.core.cleanup_failed(failure.problem(), message.clone(), delay, now);
+    // A deletion that the registry has accepted may still take effect, so no Target may bind the tag yet.
+    let is_pending = lock(&memory.progress).delete_accepted();
+    let problem = match failure.problem() {
+        CleanupProblem::NoCredentials if is_pending => CleanupProblem::Other,
+        problem => problem,
+    };
+    memory.core.cleanup_failed(problem, message.clone(), delay, now);
     memory.owed_condition = reason
         .map(|reason| (artifact.meta.uid.clone(), Wanted::no(oci_cleanup::TYPE, reason, message), cause));
 }
@@ -213,6 +214,9 @@ fn describe(
             (access::with_advice(app, message, error, registry), access::cause_of(app, error, registry))
         }
         (CleanupFailure::Access(error), _) => (message, error.cause()),
+        (CleanupFailure::TimedOut(_), _) => {
+            (message, Some(Cause::Host { host: (*artifact.coordinates.base_url).into(), is_plain: false }))
+        }
         _ => (message, None),
     }
 }

@@ -45,7 +45,7 @@ use super::watch::barrier::ROUND_TIMEOUT;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, add_finalizer, remove_finalizer};
 use crate::messages::render_artifact::ArtifactMessage;
 use api::{confirm, read, read_deleted, repin, stays};
-use credentials::{cleanup_fingerprint, other_registries};
+use credentials::cleanup_fingerprint;
 pub use memory::{Finding, Memory, RenderArtifactKind};
 use own::{emit, keep_artifact, keep_or_forget_artifact, known, lock, with_view, write_status};
 
@@ -164,9 +164,7 @@ async fn settle(ctx: &mut Context<RenderArtifactKind>) -> Result<Action, Reconci
             let mut memory = ctx.memory();
             let view = View::of(&cache, &ctx.key.object, &mut memory.core);
             if let Some(artifact) = &view.artifact {
-                memory.core.retry_if_changed(|offered| {
-                    cleanup_fingerprint(&cache, artifact, &other_registries(&cache, artifact, offered))
-                });
+                memory.core.retry_if_changed(|| cleanup_fingerprint(&cache, artifact));
             }
             memory.core.notice(view.artifact.as_deref(), now);
             if let Some(artifact) = view.artifact.as_ref().filter(|_| !memory.core.is_check_scheduled()) {

@@ -42,8 +42,8 @@ pub(super) async fn needed_by(
     unknown.map_or(Ok(None), Err)
 }
 
-/// Returns an endpoint of the tag's registry if the artifact's Registry has another hostname by now, was deleted with its
-/// namespace, or has lost its grant.
+/// Returns an endpoint of the tag's registry if the artifact's Registry has another hostname by now, or if it
+/// or its grant has gone with a namespace.
 ///
 /// An earlier hostname must lead to the same registry. If it seems to be closed for good, the current hostname must have the
 /// chart that was pushed.

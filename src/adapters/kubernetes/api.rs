@@ -7,7 +7,7 @@ use either::Either;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use kube::Client;
-use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::Status;
 use object_actors::count_write;
 use serde::Serialize;
@@ -232,6 +232,29 @@ impl Api {
             self.client.request(request.map_err(kube::Error::HttpError)?).await
         };
         self.run::<K, _>("create", name.to_string(), create.boxed()).await
+    }
+
+    /// Returns whether the API server takes no new objects like `object`, because their namespace or their CRD is being
+    /// deleted. It asks with a dry run, which needs no permission for namespaces or CRDs.
+    pub async fn is_closed_to<K: Namespaced>(&self, name: &ObjectName, object: &K) -> Result<bool, ApiError> {
+        let ask = async {
+            let params = PostParams { dry_run: true, field_manager: Some(FIELD_MANAGER.to_owned()) };
+            match self.of::<K>(name).create(&params, object).await {
+                // Only the text tells this refusal from others. Older API servers answer with 405.
+                Err(kube::Error::Api(status))
+                    if matches!(status.code, 403 | 405)
+                        && status.message.ends_with("custom resource definition is terminating") =>
+                {
+                    Ok(true)
+                }
+                answer => answer.map(|_| false),
+            }
+        };
+        match self.run::<K, _>("create", name.to_string(), ask.boxed()).await {
+            Err(ApiError { problem: Problem::NamespaceTerminating, .. }) => Ok(true),
+            Err(ApiError { problem: Problem::AlreadyExists, .. }) => Ok(false),
+            answer => answer,
+        }
     }
 
     /// Applies `patch` to the object.

@@ -37,6 +37,9 @@ struct LastSecret {
 pub struct LeftAccess {
     /// The Registry. If it is gone, its last state.
     pub registry: Arc<CachedRegistry>,
+    /// Whether the grant is only remembered. Then the access may only be used while the artifact's namespace or CRD is
+    /// being deleted.
+    pub is_revoked: bool,
     /// Whether the artifact may use the current content of the Secret.
     pub may_read_secret: bool,
     /// What to use if the Secret is gone: its last content, and the Registry as it was then.
@@ -81,7 +84,7 @@ impl LastSecrets {
     /// the Registry, its Secret or the ReferenceGrant was deleted.
     ///
     /// Without a grant, the namespace must have had one. Then the artifact can only be used to delete what this controller
-    /// has pushed for the same namespace. A user may have written the artifact.
+    /// has pushed for the same namespace, and only if that [cannot wait](LeftAccess::is_revoked). A user may have written the artifact.
     pub fn left_access(&self, cache: &Cache, artifact: &CachedRenderArtifact) -> Option<LeftAccess> {
         let (name, namespace) = (artifact.registry.as_ref()?, &artifact.meta.name.namespace);
         let today = cache.registries.get(name);
@@ -94,17 +97,24 @@ impl LastSecrets {
             let is_same = today.is_none_or(|today| today.meta.uid == last.registry.meta.uid);
             is_own && is_same && last.users.contains(namespace)
         });
-        let may_read_secret =
-            if grant::allowed(cache, "RenderArtifact", namespace, "Registry", &name.namespace) {
-                today.is_some()
-            } else {
-                let digest = artifact.status.get().digest;
-                let is_pushed = digest.is_some_and(|digest| digest.parse::<Digest>().is_ok());
-                last.is_some() && artifact.meta.terminating && is_pushed
-            };
+        let is_revoked = !grant::allowed(cache, "RenderArtifact", namespace, "Registry", &name.namespace);
+        if is_revoked && !artifact.meta.terminating {
+            return None;
+        }
+        let may_read_secret = if is_revoked {
+            let digest = artifact.status.get().digest;
+            last.is_some() && digest.is_some_and(|digest| digest.parse::<Digest>().is_ok())
+        } else {
+            today.is_some()
+        };
         let is_deleted = today.is_none_or(|today| today.meta.terminating);
         let registry = today.or(last.map(|last| &last.registry))?.clone();
         let last = last.filter(|_| is_deleted).map(|last| (last.registry.clone(), last.secret.clone()));
-        (may_read_secret || last.is_some()).then_some(LeftAccess { registry, may_read_secret, last })
+        (may_read_secret || last.is_some()).then_some(LeftAccess {
+            registry,
+            is_revoked,
+            may_read_secret,
+            last,
+        })
     }
 }

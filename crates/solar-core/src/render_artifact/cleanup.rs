@@ -1,18 +1,16 @@
 //! The progress of deleting a tag.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::backoff::Backoff;
 use crate::moment::Moment;
-use crate::object::ObjectName;
 use crate::retry;
 
 /// Why the last attempt to delete the tag failed. It decides the answer to a Target that wants to bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleanupProblem {
-    /// There are no credentials for the tag: its Registry, a ReferenceGrant or a Secret is missing or wrong. The
-    /// credentials of a Target that wants to bind may help.
+    /// There are no credentials for the tag: its Registry, a ReferenceGrant or a Secret is missing or wrong. A Target
+    /// may bind the artifact again, and so give it another Registry.
     NoCredentials,
     /// The registry does not support deletion. The tag can be used again.
     Refused,
@@ -43,9 +41,6 @@ pub(super) struct Attempts {
     pub(super) retry_at: Option<Moment>,
     /// Why the last attempt failed, also in one sentence.
     pub(super) problem: Option<(CleanupProblem, String)>,
-    /// Registries of Targets that wanted to bind while the artifact had no valid credentials. If one of them has the
-    /// tag's host, its credentials can be used.
-    pub(super) other_registries: BTreeSet<ObjectName>,
     /// What the last result depended on besides the registry. If it changes, the next attempt is made at once.
     pub(super) fingerprint: Option<String>,
 }

@@ -1,6 +1,5 @@
 //! The events that the actor of a RenderArtifact reports to its memory, besides its own writes.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::CachedRenderArtifact;
@@ -10,7 +9,6 @@ use super::memory::{
 };
 use crate::backoff::FailedCheck;
 use crate::moment::Moment;
-use crate::object::ObjectName;
 use crate::retry;
 
 /// The shortest time between two checks for clusters that cannot fetch a chart. Thousands may share it.
@@ -207,12 +205,11 @@ impl ArtifactMemory {
         }
     }
 
-    /// Ends the delay after a failed attempt if `fingerprint` differs from that of the attempt. It is called with the
-    /// [offered Registries](Self::offered_registries).
-    pub fn retry_if_changed(&mut self, fingerprint: impl FnOnce(&BTreeSet<ObjectName>) -> String) {
+    /// Ends the delay after a failed attempt if `fingerprint` differs from that of the attempt.
+    pub fn retry_if_changed(&mut self, fingerprint: impl FnOnce() -> String) {
         if let Cleanup::Open(attempts) = &mut self.life.cleanup
             && attempts.retry_at.is_some()
-            && attempts.fingerprint != Some(fingerprint(&attempts.other_registries))
+            && attempts.fingerprint != Some(fingerprint())
         {
             attempts.retry_at = None;
         }

@@ -1,6 +1,6 @@
 //! What the actor of a RenderArtifact keeps between reconciles. The events that change it are in `events.rs`.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,8 +12,8 @@ use crate::pending::PendingWrite;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::CachedRenderBinding;
 
-/// How long a registry write without a response may still take effect. It exceeds the request timeout and the delay
-/// that a proxy may cause.
+/// How long a registry write without a response may still take effect. It exceeds the timeout of a push and the delay
+/// that a proxy may cause. For a deletion, it begins when the controller stops waiting for the response.
 pub const UNANSWERED_WRITE: Duration = Duration::from_secs(30);
 
 /// Permission to push a chart. Only one job at a time has it.
@@ -222,11 +222,6 @@ impl ArtifactMemory {
     /// Returns the digest that the last check missed.
     pub fn missed(&self) -> Option<&str> {
         self.life.checks.missed.as_deref()
-    }
-
-    /// Returns the Registries of Targets that wanted to bind while the artifact had no valid credentials.
-    pub fn offered_registries(&self) -> BTreeSet<ObjectName> {
-        self.attempts().map(|attempts| attempts.other_registries.clone()).unwrap_or_default()
     }
 
     pub(super) fn attempts(&self) -> Option<&Attempts> {

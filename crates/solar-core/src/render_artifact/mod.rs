@@ -17,6 +17,7 @@ mod options;
 mod pruning;
 mod requests;
 mod same_tag;
+mod stand_ins;
 mod triggers;
 mod view;
 
@@ -32,4 +33,5 @@ pub use requests::{
     open_push, pin, release, unbind,
 };
 pub use same_tag::{duplicate, on_other_hosts, others};
+pub use stand_ins::stand_ins;
 pub use view::{Bindings, View};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cleanup::{Cleanup, CleanupProblem};
+use super::cleanup::CleanupProblem;
 use super::memory::{ArtifactMemory, BackgroundTask, Reads, Start, Ticket};
 use super::view::{Bindings, View};
 use crate::coordinates::Coordinates;
@@ -66,7 +66,7 @@ pub enum BindingChange {
 /// When a Target asks again after the answer Terminating.
 const REBIND_DELAY: Duration = Duration::from_secs(5);
 
-/// Decides a request to bind. If the cleanup has no credentials, the Target's Registry is added to `memory`.
+/// Decides a request to bind.
 pub fn bind(
     view: &View<'_>,
     memory: &mut ArtifactMemory,
@@ -108,8 +108,7 @@ pub fn bind(
     BindDecision::Proceed { binding, create_artifact: view.artifact.is_none() }
 }
 
-/// Returns the answer while the tag is being deleted, or `None` if a check has shown that the tag stays and can be
-/// bound.
+/// Returns the answer while the tag is being deleted, or `None` if the cleanup cannot go on and the artifact can be bound.
 fn cleaned_up(
     artifact: &CachedRenderArtifact,
     memory: &mut ArtifactMemory,
@@ -120,12 +119,9 @@ fn cleaned_up(
     let mut cause = cause.unwrap_or_else(|| "the old tag is being deleted".to_owned());
     let mut retry_after = REBIND_DELAY;
     match problem {
-        Some(CleanupProblem::NoCredentials) => {
-            if let Cleanup::Open(attempts) = &mut memory.life.cleanup {
-                attempts.other_registries.insert(registry.clone());
-            }
-        }
-        Some(CleanupProblem::Refused) if may_stay(artifact, memory, now) => {
+        // The new binding names a Registry. With that, the tag is checked, and pushed again if it is gone.
+        Some(CleanupProblem::NoCredentials) if is_quiet(memory, now) => return None,
+        Some(CleanupProblem::Refused) if artifact.status.get().digest.is_some() && is_quiet(memory, now) => {
             let tag_check = memory
                 .tag_check
                 .as_ref()
@@ -151,13 +147,9 @@ fn cleaned_up(
     Some(BindDecision::Terminating { retry_after, cause })
 }
 
-/// Returns whether the tag of a terminating artifact can be bound again if it still exists. Nothing may be deleting it
-/// now, and no earlier request may still do so.
-fn may_stay(artifact: &CachedRenderArtifact, memory: &ArtifactMemory, now: Moment) -> bool {
-    artifact.status.get().digest.is_some()
-        && !memory.is_cleaning_up()
-        && !memory.write_under_way(now)
-        && now >= memory.writes.quiet_until
+/// Returns whether nothing is deleting the tag now, and no earlier request may still do so.
+fn is_quiet(memory: &ArtifactMemory, now: Moment) -> bool {
+    !memory.is_cleaning_up() && !memory.write_under_way(now) && now >= memory.writes.quiet_until
 }
 
 /// Returns the bindings of `owner` that are not marked with `replaced`, or have lost their owner reference.

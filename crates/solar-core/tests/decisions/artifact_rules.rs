@@ -9,6 +9,8 @@ use solar_core::cache::Cache;
 use solar_core::coordinates::Coordinates;
 use solar_core::object::ObjectName;
 use solar_core::pending::{PendingWrite, is_overdue, settle};
+use solar_core::reference_grant::CachedGrant;
+use solar_core::registry::CachedRegistry;
 use solar_core::render_artifact::{
     self, ArtifactMemory, ArtifactOptions, ArtifactStep, BindDecision, BindingChange, CachedRenderArtifact,
     CleanupProblem, Delay, Owner, PushDecision, TagCheck, Written,
@@ -20,7 +22,7 @@ use crate::artifacts::{
     OPTIONS, a_binding, an_artifact, cache, confirmed, coordinates, next, owner, push, registry, seconds,
     summarized, terminating, trusting, trusting_after, view,
 };
-use crate::support::{at, edit, target};
+use crate::support::{self, at, edit, target};
 
 fn bind_with(cache: &Cache, memory: &mut ArtifactMemory, owner: &Owner) -> BindDecision {
     let view = view(cache, memory);
@@ -207,9 +209,9 @@ fn a_tag_check_counts_for_one_registry_and_one_artifact_only() {
 }
 
 #[test]
-fn only_a_definite_refusal_lets_a_tag_stay() {
+fn a_tag_cannot_stay_while_its_cleanup_may_still_succeed() {
     let cache = cache(Some(&terminating()), &[]);
-    for problem in [None, Some(CleanupProblem::Other), Some(CleanupProblem::NoCredentials)] {
+    for problem in [None, Some(CleanupProblem::Other)] {
         let mut memory = problem.map_or_else(confirmed, failed);
         memory.checked_for_bind(tag_check("charts", Ok(Some("sha256:aa"))), 0.0);
         told(bind_with(&cache, &mut memory, &owner("berlin")));
@@ -249,15 +251,62 @@ fn a_new_cleanup_invalidates_the_tag_check() {
 }
 
 #[test]
-fn a_cleanup_without_credentials_can_use_those_of_a_target_that_wants_to_bind() {
-    let cache = cache(Some(&terminating()), &[]);
-    let mut memory = failed(CleanupProblem::NoCredentials);
-    told(bind_with(&cache, &mut memory, &owner("berlin")));
-    assert_eq!(memory.offered_registries(), [registry("charts")].into());
-    for problem in [CleanupProblem::Refused, CleanupProblem::Other] {
-        let mut memory = failed(problem);
-        bind_with(&cache, &mut memory, &owner("berlin"));
-        assert!(memory.offered_registries().is_empty(), "{problem:?}");
+fn an_artifact_without_credentials_can_be_bound_again_once_nothing_may_delete_its_tag() {
+    let mut without_digest = terminating();
+    without_digest.status.as_mut().unwrap().digest = None;
+    let rows: [(Obstacle, bool); 6] = [
+        (("quiet", terminating(), |_| {}), true),
+        (("no digest", without_digest, |_| {}), true),
+        (("earlier incarnation", terminating(), |memory| memory.reconcile_begins(seconds(61))), false),
+        (("unanswered write", terminating(), |memory| memory.write_may_land(seconds(61))), false),
+        (("cleanup", terminating(), |memory| memory.cleanup_began(String::new())), false),
+        (("finalizer", terminating(), |memory| memory.cleanup_ended()), false),
+    ];
+    for ((row, artifact, change), is_bound) in rows {
+        let mut memory = failed(CleanupProblem::NoCredentials);
+        change(&mut memory);
+        let decision = bind_with(&cache(Some(&artifact), &[]), &mut memory, &owner("berlin"));
+        let bound = BindDecision::Proceed { binding: BindingChange::Create, create_artifact: false };
+        assert_eq!(decision == bound, is_bound, "{row}: {decision:?}");
+    }
+}
+
+#[test]
+fn other_registries_only_stand_in_for_a_granted_one_whose_hostname_has_changed() {
+    /// The namespace and the hostname of the artifact's Registry, whether there is a grant, and the result.
+    type Row<'a> = (Option<&'a str>, Option<&'a str>, bool, &'a [&'a str]);
+    let coordinates = coordinates();
+    let host = &*coordinates.base_url;
+    let beside = ["edge/admin", "platform/admin"];
+    let rows: [Row<'_>; 8] = [
+        (Some("edge"), Some(host), false, &[]),
+        (Some("edge"), Some("moved.example"), false, &beside[..1]),
+        (Some("edge"), None, false, &[]),
+        (None, None, true, &[]),
+        (Some("platform"), Some(host), true, &[]),
+        (Some("platform"), Some(host), false, &[]),
+        (Some("platform"), Some("moved.example"), true, &beside),
+        (Some("platform"), Some("moved.example"), false, &[]),
+    ];
+    for (home, hostname, is_granted, wanted) in rows {
+        let mut cache = Cache::default();
+        let mut anonymous = support::registry("edge", "anonymous", host);
+        anonymous.spec.solar_secret_ref = None;
+        let admins = ["edge", "platform", "other"].map(|it| support::registry(it, "admin", host));
+        let own = home.zip(hostname).map(|(home, hostname)| support::registry(home, "charts", hostname));
+        for registry in admins.into_iter().chain([anonymous]).chain(own) {
+            cache.insert(CachedRegistry::from(&registry));
+        }
+        if is_granted {
+            let grant = support::grant("platform", "edge", &[("RenderArtifact", "edge")], &["Registry"]);
+            cache.insert(CachedGrant::from(&grant));
+        }
+        let mut artifact = terminating();
+        artifact.spec.registry_ref =
+            home.map(|home| api::ObjectReference { name: "charts".into(), namespace: Some(home.into()) });
+        let found = render_artifact::stand_ins(&cache, &CachedRenderArtifact::from(&artifact));
+        let found: Vec<_> = found.iter().map(ToString::to_string).collect();
+        assert_eq!(found, wanted, "{home:?} {hostname:?} {is_granted}");
     }
 }
 

@@ -390,7 +390,7 @@ fn without_a_grant_an_artifact_can_only_delete_what_was_pushed_for_its_namespace
                 (it.has_grant, it.registry) = (false, None);
                 it.artifact.metadata.deletion_timestamp = None;
             },
-            Some((false, true)),
+            None,
         ),
         (
             "Registry deleted, never granted",
@@ -422,6 +422,7 @@ fn without_a_grant_an_artifact_can_only_delete_what_was_pushed_for_its_namespace
             today.insert(CachedRegistry::from(registry));
         }
         let left = last.left_access(&today, &CachedRenderArtifact::from(&access.artifact));
+        assert!(left.as_ref().is_none_or(|left| left.is_revoked != access.has_grant), "{row}");
         assert_eq!(left.map(|left| (left.may_read_secret, left.last.is_some())), wanted, "{row}");
     }
 }
