@@ -67,7 +67,7 @@ digests: ## Print a digest of the controller's writes for each known seed, and f
 	@$(CARGO) test --quiet $(ALL_TIERS) --test simulation -- --ignored --exact simulated::digests --nocapture
 
 mutants: ## Check that the tables notice each change of a rule for holds and removals; needs cargo-mutants
-	$(CARGO) mutants --profile dev --package solar-core --file 'crates/solar-core/src/targets/next/*.rs' --cargo-arg=--lib -- -- targets::next
+	$(CARGO) mutants --profile dev --package solar-core --file 'crates/model/solar-core/src/targets/next/*.rs' --cargo-arg=--lib -- -- targets::next
 
 RELEASED ?= ad3e25b7
 # Without a shared folder, the dependencies are compiled again for each crate, and for each of its two versions.

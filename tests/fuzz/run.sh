@@ -14,7 +14,7 @@ RUSTFLAGS=$flags CARGO_TARGET_DIR=$target ${CARGO:-cargo} build --release --targ
 
 mkdir -p "$target"/corpus/{kptfile,yaml,resource_list,descriptor,template,git_response,image_layout} "$target"/failures
 # The initial inputs are the files in the test cases.
-for case in ../../crates/krm/tests/cases/*.txt; do
+for case in ../../crates/kpt/krm/tests/cases/*.txt; do
     awk -v out="$target/corpus" -v case="$(basename "$case" .txt)" '
         /^-- .* --$/ { file = out (/Kptfile/ ? "/kptfile/" : "/yaml/") case "-" ++number; next }
         file { print > file }' "$case"
@@ -22,7 +22,7 @@ done
 for function in {a..l}; do
     { printf %s "$function"; cat seed.yaml; } >"$target/corpus/resource_list/seed-$function"
 done
-data=../../crates/component-model/tests/data
+data=../../crates/lib/component-model/tests/data
 cp $data/*.yaml "$target/corpus/descriptor"
 tar -C $data --transform 's/.*/component-descriptor.yaml/' -cf "$target/corpus/descriptor/archive" v2.yaml
 awk -v out="$target/corpus/template/seed-" 'NR % 2 { print > (out NR) }' $data/templates.txt

@@ -29,7 +29,7 @@ const TARGET_LAYERS: [&str; 7] = ["base", "past", "wanted", "charts", "next", "b
 #[test]
 fn no_folder_of_the_target_uses_a_higher_one() {
     for (layer, folder) in TARGET_LAYERS.iter().enumerate() {
-        for (file, text) in sources(&format!("crates/solar-core/src/targets/{folder}")) {
+        for (file, text) in sources(&format!("crates/model/solar-core/src/targets/{folder}")) {
             let text = text.replace("crate::targets::", "crate::target::");
             let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
             for line in code.take_while(|line| *line != "#[cfg(test)]" && !file.contains("/tests/")) {
@@ -55,10 +55,10 @@ fn no_source_folder_has_the_name_of_build_output() {
 
 /// The crates with the code behind the commands of `src/cli`.
 const COMMAND_CRATES: [&str; 4] = [
-    "crates/solar-command/src",
-    "crates/solar-page/src",
-    "crates/solar-plan/src",
-    "crates/solar-transfer/src",
+    "crates/commands/solar-command/src",
+    "crates/commands/solar-page/src",
+    "crates/commands/solar-plan/src",
+    "crates/commands/solar-transfer/src",
 ];
 
 #[test]
@@ -83,7 +83,9 @@ fn the_list_of_files_for_a_new_kind_is_complete() {
     }
     let kinds: Vec<String> = solar_api::crds().into_iter().map(|crd| crd.spec.names.kind).collect();
     let mut needed = BTreeSet::new();
-    for source in ["src", "crates/solar-api/src", "crates/solar-core/src"].into_iter().chain(COMMAND_CRATES) {
+    for source in
+        ["src", "crates/model/solar-api/src", "crates/model/solar-core/src"].into_iter().chain(COMMAND_CRATES)
+    {
         for (file, text) in sources(source) {
             let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
             let code: String = code.flat_map(|line| line.split('"').step_by(2).chain([" "])).collect();

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Records watch events in $WORK, and turns those of Deployments and Pods into fixtures.
 
-FIXTURES=$ROOT/crates/solar-report/tests/fixtures/real-node
+FIXTURES=$ROOT/crates/model/solar-report/tests/fixtures/real-node
 
 recording() { [ "${RECORD:-}" = 1 ]; }
 

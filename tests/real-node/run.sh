@@ -3,7 +3,7 @@
 #
 # SOLAR_CONTROLLER  the program to test
 # SCENARIO=NAME     runs only this scenario of scenarios.sh
-# RECORD=1          also writes the fixtures in crates/solar-report/tests/fixtures/real-node
+# RECORD=1          also writes the fixtures in crates/model/solar-report/tests/fixtures/real-node
 #
 # Exits with 1 if a scenario fails, and with 2 if the run cannot go on. target/real-node keeps the guest's image, and
 # in run/ the logs of the last run.

@@ -169,7 +169,7 @@ fn no_message_changes_the_cause_or_the_advice_of_any_reason() {
         let misleading = format!(
             "{REGISTRY}: exceeded quota: q, check Secret platform/charts-push of Release fleet/web-stable"
         );
-        let reasons = constants("crates/solar-api/src/conditions.rs");
+        let reasons = constants("crates/model/solar-api/src/conditions.rs");
         for reason in reasons.iter().filter(|it| it.name != "TYPE" && !others.contains(&&*it.module)) {
             let (_, kind, type_) =
                 CONDITIONS.iter().find(|(module, ..)| *module == reason.module).expect(&reason.module);

@@ -108,13 +108,13 @@ fn sources(folder: &Path, to: &mut Vec<String>) {
 /// The reasons of all events that the controller records.
 fn events() -> BTreeSet<String> {
     let files = ["base/events", "report/condition_events"]
-        .map(|file| format!("crates/solar-core/src/targets/{file}.rs"));
+        .map(|file| format!("crates/model/solar-core/src/targets/{file}.rs"));
     let events = files.iter().flat_map(|file| constants(file));
     let mut found: BTreeSet<String> = events.map(|constant| constant.value).collect();
     found.extend(solar_api::conditions::package_revision::PROBLEMS.map(ToOwned::to_owned));
     let mut texts = Vec::new();
     sources(&path("src"), &mut texts);
-    sources(&path("crates/solar-core/src"), &mut texts);
+    sources(&path("crates/model/solar-core/src"), &mut texts);
     for text in &texts {
         for before in ["reason: \"", " event(\"", "_EVENT: &str = \""] {
             let reasons = text.split(before).skip(1).filter_map(|rest| rest.split('"').next());
@@ -128,7 +128,7 @@ fn events() -> BTreeSet<String> {
 fn every_condition_has_a_page_with_all_its_reasons() {
     let pages = pages();
     let mut by_module: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for constant in constants("crates/solar-api/src/conditions.rs") {
+    for constant in constants("crates/model/solar-api/src/conditions.rs") {
         by_module.entry(constant.module).or_default().insert(constant.value);
     }
     for (module, reasons) in &by_module {
@@ -147,7 +147,7 @@ fn every_condition_has_a_page_with_all_its_reasons() {
 
 #[test]
 fn no_page_has_an_unknown_reason() {
-    let constants = constants("crates/solar-api/src/conditions.rs");
+    let constants = constants("crates/model/solar-api/src/conditions.rs");
     let known: BTreeSet<&str> = constants.iter().map(|constant| constant.value.as_str()).collect();
     let pages = pages();
     let documented: BTreeMap<_, _> =
@@ -173,7 +173,7 @@ fn the_pages_list_exactly_the_recorded_events() {
 #[test]
 fn the_pages_list_every_finalizer_annotation_and_label() {
     let pages = pages();
-    let names = constants("crates/solar-api/src/names.rs");
+    let names = constants("crates/model/solar-api/src/names.rs");
     let with = |end: &str| -> BTreeSet<&str> {
         let names = names.iter().filter(|constant| constant.name.ends_with(end));
         names.map(|constant| constant.value.as_str()).collect()
@@ -216,7 +216,8 @@ fn the_page_annotations_has_every_name_with_our_prefix_in_the_code() {
 
 #[test]
 fn docs_finds_every_condition_reason_event_and_kind() {
-    let reasons = constants("crates/solar-api/src/conditions.rs").into_iter().map(|constant| constant.value);
+    let reasons =
+        constants("crates/model/solar-api/src/conditions.rs").into_iter().map(|constant| constant.value);
     let kinds = solar_api::crds().into_iter().chain(solar_api::package_crds()).map(|crd| crd.spec.names.kind);
     for word in reasons.chain(events()).chain(kinds).collect::<BTreeSet<_>>() {
         assert!(solar_controller::manual::look_up(&word).is_ok(), "{word}");

@@ -8,8 +8,11 @@ use component_model::{Descriptor, template};
 use libfuzzer_sys::fuzz_target;
 
 static DESCRIPTOR: LazyLock<Descriptor> = LazyLock::new(|| {
-    Descriptor::of_layer(include_bytes!("../../../crates/component-model/tests/data/v2.yaml"), "r.example")
-        .unwrap()
+    Descriptor::of_layer(
+        include_bytes!("../../../crates/lib/component-model/tests/data/v2.yaml"),
+        "r.example",
+    )
+    .unwrap()
 });
 
 fuzz_target!(|bytes: &[u8]| {
