@@ -7,6 +7,7 @@ use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, P
 use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
 use solar_api::TargetReportSpec;
+use solar_explain::NO_FLUX;
 use solar_report::{Checks, Flux, WorkloadKind, Workloads, report, report_with_health, without_flux};
 
 use super::resources::Reader;
@@ -76,9 +77,6 @@ pub(super) fn entry<T: for<'a> From<&'a Value>>(
     data["metadata"] = serde_json::to_value(metadata).unwrap_or_default();
     (key, T::from(&data))
 }
-
-/// The cause in the report of a cluster that lacks the kinds of Flux.
-pub(crate) const NO_FLUX: &str = "Flux is not installed, or is older than 2.6";
 
 /// Returns the report of a cluster that lacks the kinds of Flux.
 pub(super) fn missing() -> TargetReportSpec {

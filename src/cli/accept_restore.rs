@@ -8,10 +8,10 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 use solar_api::Release;
 use solar_api::names::ACCEPT_RESTORE_ANNOTATION;
-use solar_command::terminal::{Terminal, counted};
 use solar_core::object::ObjectName;
 use solar_core::target::HoldReason;
 use solar_explain::escape;
+use solar_terminal::{Terminal, counted};
 
 use super::confirm_removal;
 use super::connection::{self, ConnectArgs};

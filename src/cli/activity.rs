@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use clap::Args;
 use jiff::Timestamp;
-use solar_command::terminal::{Cell, Color, Output, Terminal, age, counted, duration, table};
 use solar_explain::escape;
 use solar_fleet::activity::{Activity, Entry};
+use solar_terminal::{Cell, Color, Output, Terminal, age, counted, duration, table};
 
 use crate::adapters::clock::Clock;
 use crate::cli::connection::{self, ConnectArgs};

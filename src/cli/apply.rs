@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use clap::Args;
 use solar_build::{Object, Sources};
-use solar_command::cluster::Connection;
-use solar_command::interruption::interruptible;
-use solar_command::terminal::{duration, shell_word, warning};
+use solar_cluster::Connection;
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
 use solar_pipeline::apply::{self, Failure, Flags, Job, Line, MAX_ERRORS, Origin, Outcome};
 use solar_pipeline::record::{DEFAULT_SET, Set};
 use solar_pipeline::wait::{Format, Which};
 use solar_plan::{Builder, Place};
+use solar_terminal::interruption::interruptible;
+use solar_terminal::{duration, shell_word, warning};
 use tokio_util::sync::CancellationToken;
 
 use super::build::{self, Prefix};

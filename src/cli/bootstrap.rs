@@ -8,8 +8,7 @@ use kube::{Api, Client, ResourceExt as _};
 use oci_registry::Address;
 use solar_api::conditions::{ready, target_resolved};
 use solar_api::{ReferenceGrant, Registry, RegistryBinding, Target};
-use solar_command::certificates::stale_certificates;
-use solar_command::cluster::{Connection, get};
+use solar_cluster::{Connection, get};
 use solar_core::object::ObjectName;
 use solar_core::pull_access::PullAccess;
 use solar_core::reference_grant::CachedGrant;
@@ -17,6 +16,7 @@ use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::{CachedRegistryBinding, Targets};
 use solar_core::{condition, host, layout};
 use solar_transfer::Mirror;
+use solar_transfer::certificates::stale_certificates;
 
 use crate::adapters::kubernetes::Problem;
 use crate::cli::agent::manifests::agent_manifests;

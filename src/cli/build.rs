@@ -11,11 +11,11 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
 use solar_build::{Access, Object, PlainHttp, Sources};
-use solar_command::interruption::interruptible;
-use solar_command::terminal::{counted, duration, warning};
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
 use solar_plan::{Builder, Place};
+use solar_terminal::interruption::interruptible;
+use solar_terminal::{counted, duration, warning};
 use solar_transfer::Threads;
 use tokio_util::sync::CancellationToken;
 

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use clap::{Args, CommandFactory as _, ValueEnum};
 use clap_complete::env::{self, CompleteEnv, EnvCompleter};
-use solar_command::terminal::Terminal;
+use solar_terminal::Terminal;
 
 use super::{Cli, PROGRAM, is_called};
 

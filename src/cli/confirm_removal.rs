@@ -6,13 +6,13 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
 use serde_json::json;
 use solar_api::{HeldRelease, Target};
-use solar_command::terminal::{Terminal, counted};
 use solar_core::identity::Identity;
 use solar_core::layout;
 use solar_core::object::ObjectName;
 use solar_core::target::{CachedTarget, Confirmation, HoldReason};
 use solar_explain::escape;
 use solar_fleet::Source;
+use solar_terminal::{Terminal, counted};
 
 use super::connection::{self, ConnectArgs};
 use crate::adapters::kubernetes::Problem;

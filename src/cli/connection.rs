@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use solar_command::cluster::Connection;
+use solar_cluster::Connection;
 use solar_core::object::ObjectName;
 use tokio::runtime::{self, Runtime};
 

@@ -10,10 +10,10 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use serde_json::Value;
 use solar_build::input;
-use solar_command::cluster::{Connection, explain};
-use solar_command::terminal::{say, warning};
+use solar_cluster::{Connection, explain};
 use solar_convert::{Cluster, Disk, File, KINDS, Options, Repository, Write, is_own, normalize, slug};
 use solar_fleet::Problem;
+use solar_terminal::{say, warning};
 
 use super::connection::{ConnectArgs, namespace_name};
 

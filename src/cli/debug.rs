@@ -9,8 +9,8 @@ use clap::Args;
 use http::StatusCode;
 use kube::client::Body;
 use kube::{Client, Config};
-use solar_command::terminal::{self, Output, Terminal};
 use solar_explain::advice::CHECK_CONTROLLER;
+use solar_terminal::{Output, Terminal};
 use tokio::time::{Instant, timeout};
 use url::Url;
 
@@ -232,7 +232,7 @@ pub fn run(args: &DebugArgs) -> Result<(), String> {
             let took = began.elapsed().saturating_sub(args.window.unwrap_or_default());
             // An empty last paragraph, because the first lines matter most on a small screen.
             let Ok(()) = terminal.replace(&(text + "\n")) else { return Ok(()) };
-            terminal::pause(took).await;
+            solar_terminal::pause(took).await;
             // The window may have a new size.
             terminal = Terminal::of_stdout();
             began = Instant::now();
@@ -248,7 +248,7 @@ mod tests {
 
     use super::until_connected;
     use crate::cli::{Cli, Command};
-    use solar_command::terminal::Terminal;
+    use solar_terminal::Terminal;
 
     #[tokio::test]
     async fn a_refused_connection_is_tried_again_until_somebody_listens() {

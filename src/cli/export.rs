@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use solar_command::terminal::{Cell, Terminal, counted, duration, table};
 use solar_explain::escape;
 use solar_review::helm::Helm;
+use solar_terminal::{Cell, Terminal, counted, duration, table};
 use solar_transfer::export::{Export, Options, Platform, Written};
 use solar_transfer::{Threads, size};
 

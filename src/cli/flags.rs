@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
-use solar_command::terminal::duration;
 use solar_core::labels;
 use solar_core::object::is_domain_name;
 use solar_core::share::Share;
+use solar_terminal::duration;
 
 use super::function_runner::FunctionRunnerArgs;
 use crate::actors::app::Options;

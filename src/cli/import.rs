@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use solar_command::terminal::counted;
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
+use solar_terminal::counted;
 use solar_transfer::import::{Options, Site, push};
 use solar_transfer::{Threads, size};
 

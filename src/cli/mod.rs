@@ -48,8 +48,8 @@ use std::process::ExitCode;
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use solar_build::input;
-use solar_command::program::{PROGRAM, as_typed, is_called, program_name};
-use solar_command::terminal::{say, warn};
+use solar_terminal::program::{PROGRAM, as_typed, is_called, program_name};
+use solar_terminal::{say, warn};
 
 use self::accept_content::AcceptContentArgs;
 use self::accept_restore::AcceptRestoreArgs;

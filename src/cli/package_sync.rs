@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use solar_api::conditions::package_revision::{READY, RENDERED};
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionResources};
-use solar_command::cluster::Connection;
+use solar_cluster::Connection;
 use solar_core::condition::{self, Status};
 use solar_core::hash::sha256_hex;
 use solar_core::object::ObjectName;

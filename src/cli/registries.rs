@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use solar_command::terminal::warn;
+use solar_terminal::warn;
 use solar_transfer::{Registries, Threads};
 
 use crate::adapters::rng;

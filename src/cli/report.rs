@@ -7,10 +7,10 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 use solar_api::{ChartState, Health, HealthState, TargetReport, TargetReportSpec};
-use solar_command::cluster::explain;
-use solar_command::terminal::duration;
+use solar_cluster::explain;
 use solar_core::layout;
 use solar_report::Workloads;
+use solar_terminal::duration;
 
 use super::connection::{ConnectArgs, TargetArgs, namespace_name};
 use crate::adapters::clock::Clock;

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use solar_api::conditions::ready;
 use solar_api::names::TRUSTED_KEYS_ANNOTATION;
 use solar_api::{Registry, Target};
-use solar_command::cluster::outdated_crd;
+use solar_cluster::outdated_crd;
 use solar_core::condition;
 use solar_core::target_report::trust;
 

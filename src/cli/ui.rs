@@ -1,7 +1,7 @@
 //! `solar-controller ui`: the fleet in a browser.
 
 use clap::Args;
-use solar_command::cluster::Connection;
+use solar_cluster::Connection;
 use solar_page::{Audience, Readers, serve};
 
 use super::connection::{self, ConnectArgs};

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use solar_command::cluster::Connection;
-use solar_command::terminal::{Terminal, duration, warn};
+use solar_cluster::Connection;
 use solar_pipeline::git::Checkout;
 use solar_pipeline::record::{DEFAULT_SET, Set};
 use solar_pipeline::wait::{self, Format, Report, Which};
+use solar_terminal::{Terminal, duration, warn};
 use tokio::time::Instant;
 
 use super::connection::{ConnectArgs, namespace_name, release_name};

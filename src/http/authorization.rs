@@ -12,7 +12,7 @@ use k8s_openapi::api::authorization::v1::{NonResourceAttributes, SubjectAccessRe
 use kube::Client;
 use lru::LruCache;
 use sha2::{Digest as _, Sha256};
-use solar_command::access::{bearer_token, describe, is_allowed, user_of};
+use solar_cluster::access::{bearer_token, describe, is_allowed, user_of};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::io::{self, Write};
 use std::sync::{Mutex, PoisonError};
 
-use solar_command::terminal::without_colours;
+use solar_terminal::without_colours;
 
 /// The maximum number of bytes.
 const BYTES: usize = 256 * 1_024;

@@ -32,5 +32,5 @@ pub use porch::has_porch;
 pub use requests::{CountRequests, Counted, kind_of_plural};
 pub use schemas::Schemas;
 pub use secrets::SecretReads;
-pub use solar_command::cluster::json_patch;
+pub use solar_cluster::json_patch;
 pub use solar_fleet::{ApiError, Namespaced, Problem, Seen, Whole, cause, chain, kind_name};

@@ -2,7 +2,7 @@
 
 use kube::api::Patch;
 use serde_json::{Map, Value, json};
-use solar_command::cluster::json_patch;
+use solar_cluster::json_patch;
 
 /// Returns the JSON merge patch that turns `old` into `new`; `None` if they are equal.
 pub fn merge_difference(old: &Value, new: &Value) -> Option<Value> {

@@ -13,10 +13,10 @@ use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
 use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::{GROUP, Target, TargetReport, TargetReportSpec};
-use solar_command::cluster::{Connection, get};
-use solar_command::terminal::duration;
+use solar_cluster::{Connection, get};
 use solar_core::fit::fit;
 use solar_core::object::ObjectName;
+use solar_terminal::duration;
 
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
 use crate::agent::token::{self, NAME, Token};

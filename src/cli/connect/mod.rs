@@ -19,12 +19,12 @@ use kube::api::{Api, ListParams, Patch, PatchParams, PostParams};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solar_api::{ObjectReference, Registry, Target, TargetReport, TargetSpec};
-use solar_command::cluster::{Connection, explain, get};
-use solar_command::terminal::duration;
+use solar_cluster::{Connection, explain, get};
 use solar_core::object::ObjectName;
 use solar_core::target::CachedTarget;
 use solar_core::target_report::{CachedReport, standing};
 use solar_explain::escape;
+use solar_terminal::duration;
 
 use self::cluster::TargetCluster;
 use super::agent::account::{AccessArgs, Account, yaml};

@@ -11,17 +11,16 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::ResourceExt as _;
 use kube_embedded::Server;
 use oci_embedded::{Access, Behaviour, RegistryStore};
-use solar_command::terminal::shell_word;
 use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::object::ObjectName;
+use solar_terminal::{duration, shell_word};
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use super::backdating::Backdating;
-use super::clusters;
 use super::examples::{self, Example, REGISTRY_PASSWORD, REGISTRY_USER};
 use super::folder::Folder;
-use super::progress;
+use super::{clusters, progress};
 use crate::actors::app::{App, Ports};
 use crate::actors::root::{self, Running};
 use crate::adapters::clock::Clock;
@@ -35,7 +34,6 @@ use crate::http::endpoints::{Endpoints, Serving};
 use crate::runtime::signals::Signals;
 use crate::runtime::{Failure, threads};
 use object_actors::{Died, Spawner, TaskHandle};
-use solar_command::terminal::duration;
 
 /// Flags of `dev`.
 #[derive(Clone, Debug, Args)]

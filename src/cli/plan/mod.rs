@@ -5,9 +5,9 @@ mod args;
 use std::process::ExitCode;
 
 use kube::Client;
-use solar_command::terminal::Terminal;
 use solar_explain::escape;
 pub use solar_plan::{Finding, Format, Plan};
+use solar_terminal::Terminal;
 
 pub use self::args::{PlanArgs, RenderArgs};
 use super::warn;

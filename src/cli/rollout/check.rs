@@ -10,13 +10,13 @@ use jiff::Timestamp;
 use kube::Client;
 use kube::api::Api;
 use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
-use solar_command::rollout::check::{effect, known, record, refusal, spec};
-use solar_command::signals::Signals;
-use solar_command::terminal::duration;
 use solar_core::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::Authors;
 use solar_pipeline::check::{Job, Outcome, Program, Prometheus, Test};
+use solar_rollout::check::{effect, known, record, refusal, spec};
+use solar_terminal::duration;
+use solar_terminal::signals::Signals;
 
 use super::ReleaseArgs;
 use crate::adapters::clock::Clock;

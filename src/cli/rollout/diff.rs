@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::json;
-use solar_command::diff::{self, Difference, differences};
-use solar_command::rollout::{Subject, compared, stored};
-use solar_command::terminal::{Output, Terminal, warning};
 use solar_explain::escape;
 use solar_plan::render;
+use solar_rollout::diff::{self, Difference, differences};
+use solar_rollout::{Subject, compared, stored};
+use solar_terminal::{Output, Terminal, warning};
 
 use super::as_json;
 use crate::cli::plan::RenderArgs;

@@ -3,11 +3,11 @@
 use kube::Client;
 use serde::Serialize;
 use solar_api::{CheckReference, Release, RolloutStatus};
-use solar_command::rollout::current_condition;
-use solar_command::terminal::{Cell, Output, Terminal, table};
 use solar_core::object::Meta;
 use solar_explain::fleet::NOT_RECONCILED;
 use solar_fleet::{Raw, Source};
+use solar_rollout::current_condition;
+use solar_terminal::{Cell, Output, Terminal, table};
 
 use super::as_json;
 use crate::cli::warn;

@@ -11,9 +11,9 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args, Subcommand};
 use kube::Client;
-use solar_command::rollout::{Edit, Order, Subject};
-use solar_command::terminal::{Output, Terminal, duration};
 use solar_core::object::ObjectName;
+use solar_rollout::{Edit, Order, Subject};
+use solar_terminal::{Output, Terminal, duration};
 
 use self::check::CheckArgs;
 use super::connection::{self, ConnectArgs};

@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use solar_command::terminal::{Color, Terminal, age, counted, grouped};
 use solar_explain::escape;
 use solar_explain::triage::{self, Finding, Severity};
+use solar_terminal::{Color, Terminal, age, counted, grouped};
 
 use crate::cli::as_typed;
 

@@ -1,10 +1,9 @@
 //! The commit that each Release from a folder asks for, and how many Targets run it.
 
 use serde::Serialize;
-use solar_command::commits;
-use solar_command::terminal::{Cell, Terminal, grouped, table};
 use solar_core::release::CachedRelease;
-use solar_explain::Snapshot;
+use solar_explain::{Snapshot, commits};
+use solar_terminal::{Cell, Terminal, grouped, table};
 
 /// The most Releases that are printed, unless all are requested.
 const MOST: usize = 10;

@@ -13,8 +13,7 @@ use clap::Args;
 use jiff::Timestamp;
 use kube::Client;
 use serde::Serialize;
-use solar_command::cluster::{Connection, unreachable};
-use solar_command::terminal::{Output, Terminal};
+use solar_cluster::{Connection, unreachable};
 use solar_core::object::ObjectName;
 use solar_core::reference_grant;
 use solar_core::release::ReleaseState;
@@ -23,6 +22,7 @@ use solar_explain::fleet::{self, Phase, SampledCause, Summary};
 use solar_explain::triage::{self, Finding};
 use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, advice, escape, releases};
 use solar_fleet::Source;
+use solar_terminal::{Output, Terminal};
 
 use self::folders::Folder;
 use crate::adapters::clock::Clock;

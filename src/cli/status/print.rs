@@ -3,11 +3,11 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use solar_command::terminal::{Cell, Color, Terminal, age, counted, grouped, table};
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
 use solar_explain::fleet::{Group, HELD, NOT_RECONCILED, Namespace, Phase, Summary};
 use solar_explain::releases::{Behind, Elsewhere};
+use solar_terminal::{Cell, Color, Terminal, age, counted, grouped, table};
 
 use super::findings;
 use super::folders::{self, Folder};

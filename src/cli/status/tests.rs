@@ -1,11 +1,11 @@
 //! The summary of fleets without a cluster.
 
 use jiff::Timestamp;
-use solar_command::terminal::Terminal;
 use solar_core::object::ObjectName;
 use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, State, Summary, summary};
 use solar_explain::triage::Finding;
 use solar_explain::{Notice, advice};
+use solar_terminal::Terminal;
 
 use super::{needs_attention, print};
 

@@ -8,12 +8,12 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use kube::Client;
-use solar_command::cluster::Connection;
-use solar_command::terminal::{self, Color, Output, Terminal};
+use solar_cluster::Connection;
 use solar_core::object::ObjectName;
 use solar_explain::advice::{self, Advice};
 use solar_explain::{Object, Tree, escape};
 use solar_fleet::Source;
+use solar_terminal::{Color, Output, Terminal};
 use tokio::time::Instant;
 
 use crate::actors::kinds;
@@ -168,6 +168,6 @@ pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -
         shown = Some(next);
         let began = Instant::now();
         next = read().await;
-        terminal::pause(began.elapsed()).await;
+        solar_terminal::pause(began.elapsed()).await;
     }
 }

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use serde_json::json;
-use solar_command::terminal::{Cell, Color, Terminal, age, table};
 use solar_explain::advice::Advice;
 use solar_explain::{Finding, Node, Tree, escape};
+use solar_terminal::{Cell, Color, Terminal, age, table};
 
 use crate::cli::as_typed;
 

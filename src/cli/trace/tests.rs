@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use solar_command::terminal::Terminal;
 use solar_core::object::ObjectName;
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::{Gap, Object, Query, Snapshot, Tree};
 use solar_fleet::Raw;
+use solar_terminal::Terminal;
 
 use super::{KINDS, parse_kind, print};
 

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use futures::future::{join_all, join4};
 use metrics_exporter_prometheus::PrometheusHandle;
-use solar_command::terminal::Terminal;
+use solar_terminal::Terminal;
 use tokio::time::timeout;
 
 use super::actors::ActorsPage;

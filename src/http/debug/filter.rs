@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use solar_command::terminal;
 use solar_core::actor::{ActorKey, ActorKind};
 
 use super::actors::PASSIVATED;
@@ -181,7 +180,7 @@ impl Filter {
 }
 
 fn time(parameter: &str, value: &str) -> Result<Duration, String> {
-    terminal::duration(value).map_err(|problem| format!("{parameter}: {problem}"))
+    solar_terminal::duration(value).map_err(|problem| format!("{parameter}: {problem}"))
 }
 
 /// Returns the element of `known` that `value` names.

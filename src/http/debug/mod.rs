@@ -32,15 +32,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::request;
 use http::uri::PathAndQuery;
-use http::{HeaderMap, Uri, header};
+use http::{HeaderMap, Uri, header, request};
 use http_server::StatusCode;
 use metrics_exporter_prometheus::PrometheusHandle;
 use serde::Serialize;
-use solar_command::access::names_this_machine;
-use solar_command::terminal::Terminal;
+use solar_cluster::access::names_this_machine;
 use solar_explain::{Object, Unwritten, escape};
+use solar_terminal::Terminal;
 use tokio::net::TcpListener;
 
 use self::actors::ActorsPage;

@@ -1,6 +1,6 @@
 //! Prints a page as plain text.
 
-use solar_command::terminal::{Color, Terminal};
+use solar_terminal::{Color, Terminal};
 
 use super::page::{Block, Document, Mark, Value};
 

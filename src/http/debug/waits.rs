@@ -3,13 +3,13 @@
 use jiff::Timestamp;
 use object_actors::Snapshot;
 use serde::Serialize;
-use solar_command::terminal::counted;
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::object::ObjectName;
 use solar_core::render_task::{CachedRenderTask, RENDER_TASK};
 use solar_core::target::TARGET;
 use solar_explain::advice::{self, Advice};
 use solar_explain::{Cause, Explanation, Facts, Object, explain};
+use solar_terminal::counted;
 
 use super::actors::hang;
 use super::parts::Parts;

@@ -8,12 +8,12 @@ use http::{Method, StatusCode};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::{CheckResult, RolloutPhase, RolloutStatus};
-use solar_command::rollout::{Order, Subject};
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout};
 use solar_explain::Object;
 use solar_explain::fleet::Phase;
 use solar_fleet::Problem;
+use solar_rollout::{Order, Subject};
 
 use super::filter::Filter;
 use super::parts::{self, Page};

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 use solar_api::conditions::{available, discovered};
-use solar_command::terminal::counted;
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
 use solar_explain::fleet::Phase;
 use solar_explain::{Object, Snapshot};
+use solar_terminal::counted;
 
 use super::filter::Filter;
 use super::parts::{self, Page, badge, field, link, text};

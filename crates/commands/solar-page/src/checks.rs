@@ -9,10 +9,10 @@ use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use kube::Client;
 use maud::{Markup, html};
 use solar_api::{CheckRecord, CheckReference, CheckResult, ReleaseStatus, RolloutCheckSpec};
-use solar_command::rollout::check;
 use solar_core::object::ObjectName;
 use solar_explain::fleet::Phase;
 use solar_fleet::{Authors, Source};
+use solar_rollout::check;
 
 use super::action::{self, Outcome};
 use super::filter::Filter;

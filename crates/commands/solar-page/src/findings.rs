@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use maud::{Markup, html};
-use solar_command::program::as_typed;
-use solar_command::terminal::{counted, grouped};
 use solar_explain::triage::Finding;
+use solar_terminal::program::as_typed;
+use solar_terminal::{counted, grouped};
 
 use super::parts::{self, slug, text};
 

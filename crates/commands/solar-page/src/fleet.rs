@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maud::{Markup, html};
-use solar_command::terminal::{counted, grouped};
 use solar_core::object::ObjectName;
 use solar_core::rollout::target_name;
 use solar_core::table::IndexKey;
@@ -13,6 +12,7 @@ use solar_explain::fleet::{Counts, HELD, Phase, State};
 use solar_explain::releases::{self, Elsewhere};
 use solar_explain::triage::{self, Finding, Severity};
 use solar_explain::{Object, Snapshot};
+use solar_terminal::{counted, grouped};
 
 use super::filter::Filter;
 use super::grid::Grid;

@@ -6,7 +6,6 @@ use jiff::Timestamp;
 use solar_api::conditions::accepted;
 use solar_api::conditions::installed::UNHEALTHY;
 use solar_api::{ChartState, Health};
-use solar_command::commits;
 use solar_core::delivery::{Checks, Contact, Delivery, State};
 use solar_core::hash::PayloadHash;
 use solar_core::object::ObjectName;
@@ -17,7 +16,7 @@ use solar_core::target::{CachedTarget, HoldReason, refusal};
 use solar_core::target_report::{Chart, Trouble};
 use solar_core::{condition, layout};
 use solar_explain::fleet::{HELD, Phase};
-use solar_explain::{Object, Query, Snapshot};
+use solar_explain::{Object, Query, Snapshot, commits};
 
 /// The word for a workload that is installed and healthy.
 pub(super) const INSTALLED: &str = "Installed";

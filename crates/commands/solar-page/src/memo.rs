@@ -80,7 +80,7 @@ fn basis(snapshot: &Snapshot) -> u64 {
     for release in cache.releases.iter() {
         let version = cache.component_versions.get(&release.content.component_version);
         (&release.meta.uid, version.map(|it| release.content.id(it))).hash(&mut hasher);
-        solar_command::commits::wanted(cache, release).hash(&mut hasher);
+        solar_explain::commits::wanted(cache, release).hash(&mut hasher);
         let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
         state.map(|it| (&it.revision, &it.stable, it.withdrawn.len())).hash(&mut hasher);
     }

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use http::{StatusCode, Uri};
 use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
-use solar_command::cluster::unreachable;
-use solar_command::program::as_typed;
-use solar_command::terminal::{age, grouped};
+use solar_cluster::unreachable;
 use solar_core::condition::fit_text;
 use solar_core::object::ObjectName;
 use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::{Counts, Phase, State};
 use solar_explain::{Explanation, Gap, Object, Snapshot, escape};
+use solar_terminal::program::as_typed;
+use solar_terminal::{age, grouped};
 
 use super::filter::Filter;
 use super::grid::{Cell, INSTALLED};

@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::StagePhase;
-use solar_command::terminal::{age, counted};
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, id_in};
 use solar_core::table::IndexKey;
 use solar_explain::Snapshot;
+use solar_terminal::{age, counted};
 
 use super::parts::{self, text};
 use super::release;

@@ -16,7 +16,7 @@ use k8s_openapi::api::authorization::v1::{
 use kube::api::PostParams;
 use kube::{Api, Client};
 use lru::LruCache;
-use solar_command::access::{is_allowed, user_of, with_token};
+use solar_cluster::access::{is_allowed, user_of, with_token};
 use solar_core::object::ObjectName;
 use solar_explain::{Object, Scope};
 use solar_fleet::Source;

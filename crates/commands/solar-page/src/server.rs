@@ -10,7 +10,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use http_server::{Limits, Method, Request, Response, StatusCode, header};
 use jiff::Timestamp;
 use kube::Client;
-use solar_command::access::{bearer_token, describe, names_this_machine};
+use solar_cluster::access::{bearer_token, describe, names_this_machine};
 use solar_fleet::{Problem, Source};
 use tokio::net::TcpListener;
 

@@ -3,10 +3,10 @@
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::conditions::installed;
-use solar_command::terminal::age;
 use solar_core::object::ObjectName;
 use solar_explain::fleet::Phase;
 use solar_explain::{Finding, Node, Object, Snapshot, Tree};
+use solar_terminal::age;
 
 use super::filter::Filter;
 use super::grid::{Grid, Row};

@@ -8,11 +8,11 @@ use kube::{Client, ResourceExt as _};
 use solar_api::Release;
 use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION};
 use solar_build::{NO_PREFIX, Object, Outcome, Sources};
-use solar_command::interruption::interruptible;
 use solar_core::hostname::Hostname;
 use solar_core::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::{Raw, Source};
+use solar_terminal::interruption::interruptible;
 
 use super::{Place, Request, as_one_error};
 

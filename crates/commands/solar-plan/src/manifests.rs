@@ -3,8 +3,8 @@
 use serde_json::Value;
 use solar_build::input::drop_nulls;
 use solar_build::{Object, check};
-use solar_command::terminal::warn;
 use solar_core::object::ObjectName;
+use solar_terminal::warn;
 
 /// The kinds that users write, and that decide what a Target installs.
 pub const EDITABLE: [&str; 8] = [

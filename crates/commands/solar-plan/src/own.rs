@@ -9,8 +9,6 @@ use kube::Client;
 use serde::Serialize;
 use serde_json::{Value, json};
 use solar_api::Release;
-use solar_command::diff::{self, Difference, Settings};
-use solar_command::terminal::{Terminal, counted};
 use solar_core::cache::Cache;
 use solar_core::delivery::Content;
 use solar_core::object::ObjectName;
@@ -18,6 +16,8 @@ use solar_core::rollout::Stages;
 use solar_core::table::IndexKey;
 use solar_explain::escape;
 use solar_fleet::{Raw, Source};
+use solar_rollout::diff::{self, Difference, Settings};
+use solar_terminal::{Terminal, counted};
 
 use super::apply::apply;
 use super::manifests::Manifest;

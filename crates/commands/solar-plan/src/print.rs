@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use solar_command::terminal::{Color, Terminal, counted, grouped};
 use solar_explain::escape;
+use solar_terminal::{Color, Terminal, counted, grouped};
 
 use super::changes::{Action, Change, Groups};
 

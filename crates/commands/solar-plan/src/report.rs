@@ -2,10 +2,10 @@
 
 use clap::ValueEnum as _;
 use serde_json::json;
-use solar_command::terminal::{Color, Terminal, counted};
 use solar_explain::escape;
 use solar_review::markdown::{self, Block};
 use solar_review::{Review, text};
+use solar_terminal::{Color, Terminal, counted};
 
 use super::changes::{Action, Change, Groups};
 use super::{Finding, Format, Plan, Request, print, render};
@@ -161,7 +161,7 @@ fn beside_objects(groups: Groups, review: &Review) -> Groups {
         // The objects show what this hash stands for.
         change.diff.retain(|it| it.path != "resources");
         if review.may_have_secrets(&change.release) {
-            change.diff.iter_mut().for_each(solar_command::diff::Difference::hide);
+            change.diff.iter_mut().for_each(solar_rollout::diff::Difference::hide);
         }
         joined.entry(change).or_default().extend(targets);
     }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use serde_json::json;
 use solar_api::{self as api, JsonObject, TargetValues};
-use solar_command::diff::{Settings, flatten};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::delivery::Content;
 use solar_core::hash::PayloadHash;
@@ -16,6 +15,7 @@ use solar_core::render_task::InstalledRelease;
 use solar_core::target::{Accepted, CachedTarget};
 use solar_core::{layout, values};
 use solar_review::{Address, Setup, Side};
+use solar_rollout::diff::{Settings, flatten};
 
 /// The host of the charts of ComponentVersions that are only assumed.
 pub(super) const UNKNOWN_HOST: &str = "unknown.invalid";

@@ -4,6 +4,7 @@
 //! there. `build` and `plan` also use [`Registries`] and [`Progress`]. This crate is internal, so its items can change with any
 //! release.
 
+pub mod certificates;
 pub mod export;
 mod file;
 pub mod import;

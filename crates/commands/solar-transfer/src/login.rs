@@ -9,9 +9,9 @@ use std::sync::{Mutex, PoisonError};
 use oci_registry::Credentials;
 use serde_json::Value;
 use solar_build::input;
-use solar_command::terminal::warning;
 use solar_core::credential::{self, CredentialError, Fault};
 use solar_core::host;
+use solar_terminal::warning;
 
 /// How to log in to a repository.
 #[derive(Clone, Debug, PartialEq)]

@@ -10,6 +10,7 @@
 pub mod advice;
 mod branches;
 mod cause;
+pub mod commits;
 mod explain;
 mod finding;
 pub mod fleet;
@@ -33,3 +34,6 @@ pub use scope::Scope;
 pub use snapshot::{Gap, Notice, OBSTACLES, Query, Snapshot};
 pub use solar_core::escape;
 pub use tree::{Node, Tree};
+
+/// The cause in the report of a cluster that lacks the kinds of Flux.
+pub const NO_FLUX: &str = "Flux is not installed, or is older than 2.6";

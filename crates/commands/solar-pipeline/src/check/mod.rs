@@ -12,13 +12,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kube::{Api, Client};
 use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
-use solar_command::rollout::Subject;
-use solar_command::rollout::check::{effect, record, refusal, spec};
-use solar_command::signals::{Ended, Signals};
-use solar_command::terminal::warn;
 use solar_core::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::Problem;
+use solar_rollout::Subject;
+use solar_rollout::check::{effect, record, refusal, spec};
+use solar_terminal::signals::{Ended, Signals};
+use solar_terminal::warn;
 use tokio::time::{Instant, sleep, timeout};
 
 pub use self::program::Program;

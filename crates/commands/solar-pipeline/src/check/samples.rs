@@ -3,8 +3,8 @@
 use http::StatusCode;
 use serde_json::Value;
 use solar_api::CheckResult;
-use solar_command::terminal::counted;
 use solar_core::condition::fit_text;
+use solar_terminal::counted;
 
 use super::Verdict;
 use super::turn::{Halt, stop};

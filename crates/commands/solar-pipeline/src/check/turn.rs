@@ -5,10 +5,10 @@ use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_api::{
     CheckReference, CheckResult, Release, ReleaseStatus, RolloutPhase, RolloutStatus, StagePhase,
 };
-use solar_command::rollout::check::known;
-use solar_command::rollout::current_condition;
 use solar_core::release::CachedRelease;
 use solar_core::{condition, rollout};
+use solar_rollout::check::known;
+use solar_rollout::current_condition;
 
 use super::Outcome;
 

@@ -9,9 +9,9 @@ mod unknown;
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use solar_command::interruption::interruptible;
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
+use solar_terminal::interruption::interruptible;
 
 use self::edits::Edits;
 use self::states::States;

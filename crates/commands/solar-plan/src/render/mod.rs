@@ -7,14 +7,14 @@ mod revisions;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-use solar_command::interruption::interruptible;
-use solar_command::terminal::{Color, Terminal};
 use solar_core::object::ObjectName;
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
 use solar_review::{Job, Options, Review, Side, Stage};
+use solar_terminal::interruption::interruptible;
+use solar_terminal::{Color, Terminal};
 use solar_transfer::Progress;
 
 pub(super) use self::charts::{Access, Built};

@@ -14,7 +14,6 @@ use kube::Client;
 use serde_json::Value;
 use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_api::{self as api, JsonObject};
-use solar_command::doctor;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::packed::Packed;
@@ -27,6 +26,7 @@ use solar_core::share::Share;
 use solar_core::table::IndexKey;
 use solar_core::target::{CachedTarget, HoldReason};
 use solar_core::triggers::Triggers as _;
+use solar_doctor::objects;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
@@ -384,7 +384,7 @@ impl World {
         let staged =
             changed.iter().filter(|it| it.kind == "Release" && !it.object["spec"]["rollout"].is_null());
         let staged: Vec<_> = staged.map(|it| it.name.clone()).collect();
-        doctor::sentences(&self.snapshot.cache, &plain, &staged, &|kind, name| names.contains(&(kind, name)))
+        objects::sentences(&self.snapshot.cache, &plain, &staged, &|kind, name| names.contains(&(kind, name)))
     }
 
     /// Returns a sentence for each grant that has no effect, or whose limits protect less than they seem to.

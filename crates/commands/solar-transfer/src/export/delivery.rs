@@ -7,16 +7,16 @@ use kube::{Api, ResourceExt as _};
 use solar_api::conditions::ready;
 use solar_api::names::{IMAGES_ANNOTATION, SKIP_IMAGES_ANNOTATION};
 use solar_api::{BootstrapRelease, Registry, Release, ReleaseInput, RenderTask, Target, TargetReport};
-use solar_command::certificates::stale_certificates;
-use solar_command::cluster::{Connection, explain, get};
-use solar_command::program::program_name;
+use solar_cluster::{Connection, explain, get};
 use solar_core::object::ObjectName;
 use solar_core::target::{self, HoldReason};
 use solar_core::{condition, layout};
+use solar_terminal::program::program_name;
 
 use super::doubts::Doubts;
 use super::wanted::{Role, Wanted};
 use crate::Mirror;
+use crate::certificates::stale_certificates;
 
 /// The last bootstrap chart that was pushed for a Target.
 pub struct Delivery {

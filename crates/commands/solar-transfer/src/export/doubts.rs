@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use solar_command::terminal::{counted, warning};
+use solar_terminal::{counted, warning};
 
 /// The warnings so far.
 #[derive(Default)]

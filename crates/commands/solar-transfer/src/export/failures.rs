@@ -1,7 +1,7 @@
 //! Keeps a revision that fails at one site from travelling to the next one unnoticed.
 
 use solar_api::{BootstrapRelease, ChartState, RenderTask};
-use solar_command::cluster::Connection;
+use solar_cluster::Connection;
 use solar_core::hash::PayloadHash;
 use solar_core::object::ObjectName;
 use solar_core::target_report::{Chart, TroubleKind};

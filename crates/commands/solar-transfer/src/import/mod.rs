@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use solar_api::TargetReportSpec;
-use solar_command::terminal::warning;
+use solar_terminal::warning;
 
 use self::push::Import;
 use self::record::{Imported, Record, Tag};

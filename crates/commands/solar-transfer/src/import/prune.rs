@@ -6,7 +6,7 @@ use std::path::Path;
 use oci_registry::{UntagOutcome, UntagProgress, UntagRequest, untag};
 use solar_api::{ChartState, ReportedChart, TargetReport, TargetReportSpec};
 use solar_build::input;
-use solar_command::terminal::warning;
+use solar_terminal::warning;
 
 use super::record::{Imported, Record, Tag};
 use super::site::{Served, Site};

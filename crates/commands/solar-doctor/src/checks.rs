@@ -5,8 +5,6 @@ use std::collections::BTreeSet;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use serde::Serialize;
-use solar_command::doctor::{self, Finding, Scope, about, manual, remedy};
-use solar_command::terminal::counted;
 use solar_core::content::TEMPLATE_VERSION;
 use solar_core::object::ObjectName;
 use solar_core::target_report::Observation;
@@ -14,24 +12,26 @@ use solar_core::target_report::trust::Trust;
 use solar_explain::advice::{self, Advice};
 use solar_explain::escape::word;
 use solar_explain::fleet::{NOT_RECONCILED, Phase};
-use solar_explain::{Gap, Snapshot};
+use solar_explain::{Gap, NO_FLUX, Snapshot};
+use solar_terminal::counted;
 
 use super::alerts::{self, Monitoring};
-use crate::agent::flux::NO_FLUX;
+use crate::objects::{self, Finding, Scope, about, manual, remedy};
 
 const MIB: u64 = 1 << 20;
 const ALL: Scope<'static> = &|_, _| true;
 
 /// What is known about an installation.
-pub(super) struct Facts {
+pub struct Facts {
+    /// The objects of the fleet.
     pub snapshot: Snapshot,
     /// The Releases without `defaults: Safe`.
-    pub without_defaults: Vec<ObjectName>,
-    pub controllers: Result<Vec<Controller>, String>,
+    pub(crate) without_defaults: Vec<ObjectName>,
+    pub(crate) controllers: Result<Vec<Controller>, String>,
     /// Whether the user may read CRDs. Otherwise the snapshot says nothing about them.
-    pub reads_crds: Result<(), String>,
-    pub monitoring: Result<Monitoring, String>,
-    pub now: Timestamp,
+    pub(crate) reads_crds: Result<(), String>,
+    pub(crate) monitoring: Result<Monitoring, String>,
+    pub(crate) now: Timestamp,
 }
 
 /// A Deployment of the controller.
@@ -47,7 +47,7 @@ pub(super) struct Controller {
 /// The checks, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Check {
+pub enum Check {
     /// The controller runs
     Controller,
     /// The CRDs match the controller
@@ -74,16 +74,20 @@ pub(super) enum Check {
     Providers,
 }
 
+/// The result of one check.
 #[derive(Debug)]
-pub(super) enum Verdict {
+pub enum Verdict {
+    /// It has found nothing.
     Passed,
+    /// It has found a problem.
     Found(Finding),
     /// The user may not read what it needs.
     Unknown(String),
 }
 
 impl Check {
-    pub(super) fn run(self, facts: &Facts) -> Verdict {
+    /// Runs the check.
+    pub fn run(self, facts: &Facts) -> Verdict {
         let cache = &facts.snapshot.cache;
         let found = match self {
             Self::Controller => controller(facts),
@@ -93,10 +97,10 @@ impl Check {
             Self::Agents => agents(facts),
             Self::Reports => reports(facts),
             Self::Defaults => {
-                facts.need(&["Release"]).map(|()| doctor::defaults(cache, &facts.without_defaults, ALL))
+                facts.need(&["Release"]).map(|()| objects::defaults(cache, &facts.without_defaults, ALL))
             }
             Self::Stages => stages(facts),
-            Self::Limits => facts.need(&["ReferenceGrant"]).map(|()| doctor::limits(cache, ALL)),
+            Self::Limits => facts.need(&["ReferenceGrant"]).map(|()| objects::limits(cache, ALL)),
             Self::Signing => signing(facts),
             Self::Alerts => facts.monitoring.as_ref().map_err(Clone::clone).and_then(alerts::check),
             Self::Providers => providers(facts),
@@ -299,8 +303,8 @@ fn reports(facts: &Facts) -> Found {
 fn stages(facts: &Facts) -> Found {
     let cache = &facts.snapshot.cache;
     facts.need(&["Release", "ReleaseBinding"])?;
-    match doctor::stages(cache, ALL) {
-        None => facts.need(&["Target"]).map(|()| doctor::canaries(cache)),
+    match objects::stages(cache, ALL) {
+        None => facts.need(&["Target"]).map(|()| objects::canaries(cache)),
         found => Ok(found),
     }
 }
@@ -309,7 +313,7 @@ fn signing(facts: &Facts) -> Found {
     facts.need_targets(&["Registry"])?;
     facts.need_render_registries()?;
     let cache = &facts.snapshot.cache;
-    if let Some(unsigned) = doctor::signing(cache, ALL) {
+    if let Some(unsigned) = objects::signing(cache, ALL) {
         return Ok(Some(unsigned));
     }
     let trusting = facts.reporting(|it| it.trust == Trust::Everything)?;
@@ -331,7 +335,7 @@ fn signing(facts: &Facts) -> Found {
 
 fn providers(facts: &Facts) -> Found {
     facts.need(&["Registry"])?;
-    match doctor::providers(&facts.snapshot.cache, ALL) {
+    match objects::providers(&facts.snapshot.cache, ALL) {
         None => facts.need_render_registries().map(|()| None),
         found => Ok(found),
     }
@@ -340,14 +344,6 @@ fn providers(facts: &Facts) -> Found {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_checklist_for_production_has_every_check_in_the_same_order() {
-        let page = crate::manual::read("production").unwrap();
-        let table = page.lines().skip_while(|line| !line.starts_with("| name in `doctor`")).skip(2);
-        let listed: Vec<_> = table.map_while(|row| row.split('`').nth(1)).collect();
-        assert_eq!(serde_json::json!(listed), serde_json::json!(Check::value_variants()));
-    }
 
     #[test]
     fn the_needed_memory_grows_with_targets_and_bindings() {

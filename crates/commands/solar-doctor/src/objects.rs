@@ -10,8 +10,7 @@ use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
 use solar_explain::advice::{Advice, DOCS};
 use solar_explain::escape::word;
-
-use crate::terminal::counted;
+use solar_terminal::counted;
 
 /// The most objects that a text names for one check.
 const NAMED: usize = 5;

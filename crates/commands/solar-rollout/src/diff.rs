@@ -8,8 +8,7 @@ use solar_api::{JsonObject, ReleaseRevisionSpec};
 use solar_core::hash::canonical_json;
 use solar_core::object::ObjectName;
 use solar_explain::escape;
-
-use crate::terminal::{Color, Terminal};
+use solar_terminal::{Color, Terminal};
 
 /// Settings as JSON, by path.
 pub type Settings = BTreeMap<String, String>;

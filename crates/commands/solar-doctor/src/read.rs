@@ -7,7 +7,7 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
-use solar_command::cluster::unreachable;
+use solar_cluster::unreachable;
 use solar_core::object::ObjectName;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Problem, Raw, Source};
@@ -18,7 +18,11 @@ use super::monitoring;
 const KINDS: [&str; 6] =
     ["Target", "TargetReport", "Release", "ReleaseBinding", "ReferenceGrant", "Registry"];
 
-pub(super) async fn facts(
+/// Reads the facts about `namespace`, or about all namespaces.
+///
+/// # Errors
+/// If the API server at `url` cannot be reached, or there is nothing to check.
+pub async fn facts(
     client: &Client,
     url: &str,
     namespace: Option<&str>,

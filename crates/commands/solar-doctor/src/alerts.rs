@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use solar_command::doctor::{Finding, manual, remedy};
 use solar_core::object::ObjectName;
 use solar_core::selector;
 use solar_explain::escape::word;
+
+use crate::objects::{Finding, manual, remedy};
 
 const PAGE: &str = "production#11-the-alerts-are-installed";
 

@@ -1,6 +1,9 @@
 //! Reads and steers the staged rollout of a Release, for `rollout` and `ui`.
+//!
+//! This crate is internal, so its items can change with any release.
 
 pub mod check;
+pub mod diff;
 mod expedite;
 mod order;
 mod range;
@@ -13,6 +16,7 @@ use kube::Client;
 use kube::api::{Api, ListParams};
 use solar_api::conditions::{component_version_resolved, rolled_out, summary};
 use solar_api::{ComponentVersion, Release, ReleaseRevisionSpec, RolloutStatus};
+use solar_cluster::outdated_crd;
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout};
@@ -20,7 +24,6 @@ use solar_fleet::{Namespaced, Problem, kind_name};
 
 pub use self::order::{Edit, Order};
 pub use self::revisions::{Role, compared, stored};
-use crate::cluster::outdated_crd;
 
 async fn get<K: Namespaced>(client: &Client, name: &ObjectName) -> Result<K, String> {
     let (kind, api) = (kind_name::<K>(), Api::<K>::namespaced(client.clone(), &name.namespace));

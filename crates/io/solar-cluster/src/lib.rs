@@ -1,4 +1,8 @@
-//! Reads objects from a cluster, and explains why a request has failed.
+//! Sends single requests to an API server, and explains why one has failed. `solar-fleet` reads whole kinds.
+//!
+//! This crate is internal, so its items can change with any release.
+
+pub mod access;
 
 use kube::api::Patch;
 use kube::{Api, Client};

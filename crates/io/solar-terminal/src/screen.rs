@@ -7,7 +7,6 @@ use clap::ValueEnum;
 use jiff::Timestamp;
 use solar_explain::escape;
 use solar_explain::fleet::Phase;
-pub use solar_explain::fleet::{counted, grouped};
 
 /// The shortest pause between two readings with `--watch`.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -272,6 +271,8 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 
 #[cfg(test)]
 mod tests {
+    use solar_explain::fleet::grouped;
+
     use super::*;
 
     #[test]

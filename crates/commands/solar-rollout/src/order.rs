@@ -8,12 +8,12 @@ use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
 use solar_api::names::ROLLOUT_REQUEST_ANNOTATION;
 use solar_api::{Release, RolloutStatus, StageApproval};
+use solar_cluster::json_patch;
 use solar_core::rollout::{self, Action, Request};
 use solar_fleet::Problem;
 
 use super::Subject;
 use super::undo::revert;
-use crate::cluster::json_patch;
 use crate::diff::Difference;
 
 /// What a person wants.

@@ -3,23 +3,24 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use solar_command::terminal::counted;
 use solar_explain::Snapshot;
 use solar_explain::fleet::Phase;
+use solar_terminal::counted;
 
 /// The most Targets that a line names.
 const NAMED: usize = 3;
 
 /// The agents of one version.
 #[derive(Debug, Serialize)]
-pub(super) struct Version {
+pub struct Version {
     /// `None` for agents that are too old to report it.
     version: Option<String>,
     targets: Vec<String>,
 }
 
 impl Version {
-    pub(super) fn line(&self) -> String {
+    /// Returns a line with the version and its Targets.
+    pub fn line(&self) -> String {
         let version = self.version.as_deref().unwrap_or("of an unreported version");
         let such_as = if self.targets.len() > NAMED { ", such as" } else { ":" };
         let named = self.targets[..self.targets.len().min(NAMED)].join(", ");
@@ -28,7 +29,7 @@ impl Version {
 }
 
 /// Returns the versions, the most common first. A silent cluster or a carried report shows no running agent.
-pub(super) fn versions(snapshot: &Snapshot) -> Vec<Version> {
+pub fn versions(snapshot: &Snapshot) -> Vec<Version> {
     let (cache, mut targets) = (&snapshot.cache, BTreeMap::<_, Vec<_>>::new());
     for target in cache.targets.iter() {
         let name = &target.meta.name;

@@ -1,21 +1,16 @@
 //! `solar-controller doctor`: what stands between an installation and production.
 
-mod agents;
-mod alerts;
-mod checks;
-mod monitoring;
-mod read;
-
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
 use clap::{Args, ValueEnum as _};
 use serde::Serialize;
-use solar_command::doctor::Finding;
-use solar_command::terminal::{Color, Output, Terminal, counted};
+use solar_doctor::checks::{Check, Verdict};
+use solar_doctor::objects::Finding;
+use solar_doctor::{agents, read};
 use solar_explain::escape;
+use solar_terminal::{Color, Output, Terminal, counted};
 
-use self::checks::{Check, Verdict};
 use crate::adapters::clock::Clock;
 use crate::cli::as_typed;
 use crate::cli::connection::{self, ConnectArgs};
@@ -114,4 +109,17 @@ fn text(report: &Report, terminal: Terminal) -> String {
     }
     let (found, passed) = (counted(report.findings.len(), "finding"), counted(report.passed.len(), "check"));
     text + &format!("{found}, {passed} passed")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_checklist_for_production_has_every_check_in_the_same_order() {
+        let page = crate::manual::read("production").unwrap();
+        let table = page.lines().skip_while(|line| !line.starts_with("| name in `doctor`")).skip(2);
+        let listed: Vec<_> = table.map_while(|row| row.split('`').nth(1)).collect();
+        assert_eq!(serde_json::json!(listed), serde_json::json!(Check::value_variants()));
+    }
 }

@@ -1,0 +1,10 @@
+//! Checks an installation against the production checklist. `doctor` runs all checks, and `plan` those of the objects that it changes.
+//!
+//! This crate is internal, so its items can change with any release.
+
+pub mod agents;
+mod alerts;
+pub mod checks;
+mod monitoring;
+pub mod objects;
+pub mod read;
