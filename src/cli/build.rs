@@ -14,9 +14,9 @@ use solar_build::{Access, Object, PlainHttp, Sources};
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
 use solar_plan::{Builder, Place};
+use solar_registries::Threads;
 use solar_terminal::interruption::interruptible;
 use solar_terminal::{counted, duration, warning};
-use solar_transfer::Threads;
 use tokio_util::sync::CancellationToken;
 
 use super::registries::RegistryArgs;

@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use oci_registry::{Artifact, Endpoint, OciError, Reference, RegistryClient};
 use solar_build::{Chart, Object, Package};
 use solar_core::hostname::Hostname;
+use solar_registries::Registries;
 use solar_render::limits::MAX_CHART;
-use solar_transfer::{Progress, Registries};
+use solar_terminal::progress::Progress;
 use tokio_util::sync::CancellationToken;
 
 /// What has become of a chart.
@@ -51,7 +52,7 @@ pub(super) fn all(
 }
 
 fn explain(registries: &Registries, error: &OciError) -> String {
-    if solar_transfer::lacks_tls(error) {
+    if solar_registries::lacks_tls(error) {
         return format!("{error}. If the registry has no TLS, add --plain-http");
     }
     registries.explain(error)

@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use serde_json::Value;
-use solar_build::input;
 use solar_cluster::{Connection, explain};
 use solar_convert::{Cluster, Disk, File, KINDS, Options, Repository, Write, is_own, normalize, slug};
 use solar_fleet::Problem;
@@ -140,7 +139,7 @@ fn read(args: &ConvertArgs) -> Result<Vec<Cluster>, String> {
             return Err(format!("{file}: name its context, as in -f prod={file}"));
         }
         let cluster = clusters.entry(context.to_owned()).or_insert_with(|| Cluster::new(context));
-        input::text(Path::new(file))
+        solar_input::text(Path::new(file))
             .and_then(|it| cluster.add_file(&it))
             .map_err(|why| format!("{file}: {why}"))?;
     }
@@ -257,7 +256,7 @@ impl Disk for Local {
     }
 
     fn text(&self, file: &Path) -> Option<String> {
-        file.is_file().then(|| input::text(file).ok()).flatten()
+        file.is_file().then(|| solar_input::text(file).ok()).flatten()
     }
 
     fn commit(&self, folder: &Path) -> Option<String> {

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use clap::Args;
 use solar_explain::escape;
+use solar_registries::Threads;
 use solar_review::helm::Helm;
+use solar_terminal::progress::size;
 use solar_terminal::{Cell, Terminal, counted, duration, table};
 use solar_transfer::export::{Export, Options, Platform, Written};
-use solar_transfer::{Threads, size};
 
 use super::connection::{ConnectArgs, TargetArgs};
 use super::registries::RegistryArgs;

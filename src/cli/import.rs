@@ -5,9 +5,10 @@ use std::path::PathBuf;
 use clap::Args;
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
+use solar_registries::Threads;
 use solar_terminal::counted;
+use solar_terminal::progress::size;
 use solar_transfer::import::{Options, Site, push};
-use solar_transfer::{Threads, size};
 
 use super::registries::RegistryArgs;
 

@@ -47,7 +47,6 @@ use std::process::ExitCode;
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
-use solar_build::input;
 use solar_terminal::program::{PROGRAM, as_typed, is_called, program_name};
 use solar_terminal::{say, warn};
 

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use solar_registries::{Registries, Threads};
 use solar_terminal::warn;
-use solar_transfer::{Registries, Threads};
 
 use crate::adapters::rng;
 

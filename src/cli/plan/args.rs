@@ -8,7 +8,7 @@ use clap::{ArgGroup, Args};
 use solar_build::{Access, PlainHttp};
 use solar_core::hostname::Hostname;
 use solar_plan::{Finding, Format, Rendering, Request};
-use solar_transfer::Threads;
+use solar_registries::Threads;
 
 use crate::cli::build::{self, FolderArgs};
 use crate::cli::connection::ConnectArgs;

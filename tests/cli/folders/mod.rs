@@ -11,7 +11,7 @@ mod secrets;
 use std::process::{Command, Output};
 
 use serde_json::{Value, json};
-use solar_build::input::documents;
+use solar_input::documents;
 use test_support::repository::{Repository, release};
 
 use crate::cli::{Dev, text};

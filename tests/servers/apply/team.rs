@@ -42,8 +42,7 @@ pub fn manifest(kind: &str, name: &str, spec: &str) -> String {
 /// Returns the accounts and Roles that we ship, for `namespace`.
 pub fn shipped(namespace: &str) -> Vec<Value> {
     let text = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/pipeline/role.yaml")).unwrap();
-    solar_build::input::documents(&text.replace("namespace: fleet", &format!("namespace: {namespace}")))
-        .unwrap()
+    solar_input::documents(&text.replace("namespace: fleet", &format!("namespace: {namespace}"))).unwrap()
 }
 
 /// A running command.

@@ -1,10 +1,26 @@
-//! Checks manifests against the CRDs.
+//! Checks manifests against the CRDs, and for mistakes that show without the rest of the fleet.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use serde_json::{Map, Value, json};
+use solar_api::{Release, ReleaseSpec};
+use solar_core::delivery::Content;
 use solar_core::object::ObjectName;
+use solar_core::release::shorthand::Chart;
+use solar_core::rollout::Stages;
+
+/// The kinds that users write, and that decide what a Target installs.
+pub const EDITABLE: [&str; 8] = [
+    "ComponentVersion",
+    "Profile",
+    "ReferenceGrant",
+    "Registry",
+    "RegistryBinding",
+    "Release",
+    "ReleaseBinding",
+    "Target",
+];
 
 /// The schema of each kind.
 static SCHEMAS: LazyLock<BTreeMap<String, Value>> = LazyLock::new(|| {
@@ -31,7 +47,7 @@ pub fn own_kind(object: &Value) -> Result<Option<&str>, String> {
 }
 
 /// Checks the name of an object of `kind`, the names of its fields and the forms of its texts. It must have no
-/// [null fields](crate::input::drop_nulls). `namespace` is the default.
+/// [null fields](solar_input::drop_nulls). `namespace` is the default.
 pub fn name_and_fields(kind: &str, object: &Value, namespace: &str) -> Result<ObjectName, String> {
     let metadata = &object["metadata"];
     let namespace = metadata["namespace"].as_str().filter(|it| !it.is_empty()).unwrap_or(namespace);
@@ -103,4 +119,29 @@ fn unknown(value: &Value, schema: &Value) -> Option<String> {
         Value::Array(items) => items.iter().enumerate().find_map(in_item),
         _ => None,
     }
+}
+
+/// Parses a Release.
+///
+/// # Errors
+/// Names a mistake that shows without the rest of the fleet.
+pub fn checked_release(name: &ObjectName, object: &Value) -> Result<Release, String> {
+    let release: Release = serde_json::from_value(object.clone()).map_err(|error| error.to_string())?;
+    release.spec.rollout.as_ref().map(Stages::parse).transpose()?;
+    check_shorthand(name, &release.spec)?;
+    Content::of(&release.spec, &name.namespace).fault().map_or(Ok(()), Err)?;
+    Ok(release)
+}
+
+/// Refuses a spec that the API server or the controller would refuse.
+pub fn check_shorthand(name: &ObjectName, spec: &ReleaseSpec) -> Result<(), String> {
+    if spec.chart.is_some() != spec.component_version_ref.is_empty() {
+        return Err(
+            "a Release needs either spec.chart or spec.componentVersionRef: set exactly one".to_owned()
+        );
+    }
+    if spec.defaults.is_some() && spec.target_namespace.as_ref().is_none_or(String::is_empty) {
+        return Err("spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there".to_owned());
+    }
+    spec.chart.iter().try_for_each(|source| Chart::new(name, source).component_spec().map(drop))
 }

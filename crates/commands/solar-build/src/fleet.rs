@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::kustomize::{self, Inputs};
 use crate::release::Origin;
 use crate::selection::Candidate;
-use crate::{Context, input, lock, root};
+use crate::{Context, lock, root};
 
 /// kustomize records there from which file an object comes.
 const ORIGIN: &str = "config.kubernetes.io/origin";
@@ -102,7 +102,8 @@ impl Fleet {
             recorded = metadata.get_mut("annotations").and_then(|it| it.as_object_mut()?.remove(ORIGIN));
             metadata.retain(|key, value| key != "annotations" || *value != json!({}));
         }
-        let recorded = recorded.and_then(|it| input::parse(it.as_str()?).ok()?.pop()).unwrap_or_default();
+        let recorded =
+            recorded.and_then(|it| solar_input::parse(it.as_str()?).ok()?.pop()).unwrap_or_default();
         let file = recorded["path"].as_str().filter(|_| recorded["repo"].is_null());
         let file = file.map_or_else(
             || self.folder.join(kustomize::file_in(&self.folder).unwrap_or_default()),

@@ -9,9 +9,7 @@ use solar_render::folder::{self as chart, Content, Files, Resources};
 
 use crate::root::is_hidden;
 use crate::variables::{Syntax, Variables};
-use crate::{
-    Context, Package, annotations, helm, ignore, input, kustomize, objects, parallel, patches, sops,
-};
+use crate::{Context, Package, annotations, helm, ignore, kustomize, objects, parallel, patches, sops};
 
 /// What a folder contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +102,7 @@ fn warn_of_overrides(context: &Context<'_>, folder: &Path) {
 
 fn pack(files: Files) -> Result<Package, String> {
     let text = files.get(helm::CHART_YAML).map(|it| String::from_utf8_lossy(it)).unwrap_or_default();
-    let Some(Value::Object(metadata)) = input::parse(&text)?.pop() else {
+    let Some(Value::Object(metadata)) = solar_input::parse(&text)?.pop() else {
         return Err("its package has no Chart.yaml".to_owned());
     };
     if metadata.get("type").is_some_and(|it| it == "library") {

@@ -8,8 +8,8 @@ use std::path::Path;
 use regex::Regex;
 use serde_json::Value;
 
+use crate::Context;
 use crate::root::Entry;
-use crate::{Context, input};
 
 /// The file that makes its folder a bundle of Fleet.
 pub(crate) const FLEET_YAML: &str = "fleet.yaml";
@@ -120,7 +120,7 @@ pub(crate) fn apply(
         for place in
             places.iter().filter(|it| it.starts_with(top) && it.join(name).symlink_metadata().is_ok())
         {
-            match root.resolve(place, name).and_then(|it| input::text(&it)) {
+            match root.resolve(place, name).and_then(|it| solar_input::text(&it)) {
                 Ok(text) => drop(by_place.insert(place.as_path(), rules(list, &text))),
                 Err(why) if is_honoured => {
                     return Err(vec![format!("{}: {why}", root.show(&place.join(name)))]);

@@ -7,11 +7,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use solar_input::filters;
 use tokio::process::Command;
 
 use crate::objects::Found;
 use crate::programs::Failure;
-use crate::{Context, check, filters, input, sops};
+use crate::{Context, check, sops};
 
 /// The names that a kustomization can have.
 pub(crate) const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -70,7 +71,7 @@ pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, St
     let printed = printed.map_err(|why| {
         without_quotes(&why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"))
     })?;
-    input::objects(&String::from_utf8_lossy(&printed))
+    solar_input::objects(&String::from_utf8_lossy(&printed))
         .map_err(|why| format!("in the output of kustomize, {why}"))
 }
 
@@ -182,7 +183,7 @@ fn is_remote(path: &str) -> bool {
 
 /// Returns the documents in `text`, if it is YAML in place of a path.
 fn inline(text: &str) -> Option<Vec<Value>> {
-    input::objects(text).ok().filter(|all| !all.is_empty() && all.iter().all(Value::is_object))
+    solar_input::objects(text).ok().filter(|all| !all.is_empty() && all.iter().all(Value::is_object))
 }
 
 /// Visits all that one kustomization reads.
@@ -200,8 +201,11 @@ impl Walk<'_> {
         let Some(name) = file_in(folder).filter(|_| is_new) else { return };
         self.found.paths.insert(folder.to_owned());
         let file = self.context.root.show(&folder.join(name));
-        let documents =
-            self.context.root.resolve(folder, name).and_then(|it| input::parse(&input::text(&it)?));
+        let documents = self
+            .context
+            .root
+            .resolve(folder, name)
+            .and_then(|it| solar_input::parse(&solar_input::text(&it)?));
         let documents = documents.unwrap_or_else(|why| {
             self.found.errors.push(format!("{file}: {why}"));
             Vec::new()
@@ -261,12 +265,12 @@ impl Walk<'_> {
             self.found.paths.insert(real.clone());
             let file = self.context.root.show(&real);
             let in_file = |why: String| format!("{file}: {why}");
-            let bytes = input::bytes(&real).map_err(in_file)?;
+            let bytes = solar_input::bytes(&real).map_err(in_file)?;
             filters::check(&bytes).map_err(in_file)?;
             let text = String::from_utf8_lossy(&bytes);
             if sops::is_encrypted(&text) {
                 let documents = match (role, plugins_of) {
-                    (Role::Resource, None) => input::objects(&text).map_err(in_file)?,
+                    (Role::Resource, None) => solar_input::objects(&text).map_err(in_file)?,
                     (Role::SecretFile, _) => Vec::new(),
                     _ => return Err(in_file(sops::REFUSAL.to_owned())),
                 };
@@ -277,14 +281,14 @@ impl Walk<'_> {
                 });
             }
             if WITH_OBJECTS.iter().any(|field| place.ends_with(field)) {
-                input::check_separators(&text).map_err(in_file)?;
+                solar_input::check_separators(&text).map_err(in_file)?;
             }
             if plugins_of.is_none() {
                 self.found.has_own_kinds |= text.contains(solar_api::GROUP)
-                    && input::objects(&text).map_or(true, |all| all.iter().any(check::is_own_kind));
+                    && solar_input::objects(&text).map_or(true, |all| all.iter().any(check::is_own_kind));
                 return Ok(());
             }
-            input::objects(&text).map_err(in_file)?
+            solar_input::objects(&text).map_err(in_file)?
         };
         if let Some(folder) = plugins_of {
             for path in documents.iter().flat_map(data_paths) {
@@ -319,7 +323,7 @@ mod tests {
             secretGenerator: [{env: q}]
             openapi: {path: r}
             images: [{name: no-path}]";
-        let kustomization = input::parse(text).unwrap().remove(0);
+        let kustomization = solar_input::parse(text).unwrap().remove(0);
         let mut found: Vec<_> = paths(&kustomization).into_iter().map(|(_, _, path)| path).collect();
         found.sort_unstable();
         assert_eq!(found.concat(), "abcdefghijklmopqr");

@@ -7,13 +7,11 @@
 mod annotations;
 pub mod check;
 mod commit;
-mod filters;
 mod fleet;
 mod folder;
 mod git;
 mod helm;
 mod ignore;
-pub mod input;
 mod kustomize;
 mod objects;
 pub mod output;

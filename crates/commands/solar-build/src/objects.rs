@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 use solar_api::HealthCheck;
 
-use crate::{Context, helm, ignore, input, kustomize, lock, output, release, sources};
+use crate::{Context, helm, ignore, kustomize, lock, output, release, sources};
 
 /// Argo CD skips a file with this text.
 const SKIP_MARK: &str = "+argocd:skip-file-rendering";
@@ -52,7 +52,7 @@ pub(crate) fn in_folder(
         if !sources::is_manifest(&file.name) {
             continue;
         }
-        let text = input::text(&file.real).and_then(|text| {
+        let text = solar_input::text(&file.real).and_then(|text| {
             if text.contains(SKIP_MARK) {
                 context
                     .warn(format!("{shown} has {SKIP_MARK}, which has no effect: move it out of the folder"));
@@ -65,7 +65,7 @@ pub(crate) fn in_folder(
             }
             Ok(text)
         });
-        match text.and_then(|text| input::written_objects(&text)) {
+        match text.and_then(|text| solar_input::written_objects(&text)) {
             // A Release may lie in the folder that it names, as fleet.yaml does.
             Ok(objects) if objects.iter().any(release::needs_build) => {}
             Ok(objects) => {

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
 
-use crate::{Object, input};
+use crate::Object;
 
 /// The first line of each file. Only files with it are ever replaced or deleted.
 const MARK: &str = "# Written by `solar-controller build`. Edit its sources instead.\n";
@@ -23,7 +23,7 @@ pub(crate) fn is_own(text: &str) -> bool {
 fn document(object: &Value) -> String {
     // The library does not quote all texts that YAML 1.1 takes for something else.
     let is_faithful =
-        |text: &String| input::documents(text).is_ok_and(|read| read == std::slice::from_ref(object));
+        |text: &String| solar_input::documents(text).is_ok_and(|read| read == std::slice::from_ref(object));
     let yaml = serde_saphyr::to_string(object)
         .ok()
         .filter(|text| !text.contains(is_unprintable))
@@ -73,7 +73,7 @@ fn file_name(object: &Value) -> String {
 /// Returns whether two files only differ in the commit that they name. Otherwise committing the output would change it.
 fn has_same_object(one: &str, other: &str) -> bool {
     let without_commit = |text: &str| {
-        let mut object = input::objects(text).ok()?.pop()?;
+        let mut object = solar_input::objects(text).ok()?.pop()?;
         if let Some(annotations) = object.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut)
         {
             annotations.remove(SOURCE_COMMIT_ANNOTATION);
@@ -114,7 +114,8 @@ impl<'a> Folder<'a> {
             let entries =
                 fs::read_dir(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
             for file in entries.flatten().map(|entry| entry.path()) {
-                let text = file.is_file().then(|| input::text(&file).ok()).flatten().unwrap_or_default();
+                let text =
+                    file.is_file().then(|| solar_input::text(&file).ok()).flatten().unwrap_or_default();
                 match (is_own(&text), changed.get(&file)) {
                     (true, None) => stale.push(file),
                     (true, Some(wanted)) if has_same_object(wanted, &text) => drop(changed.remove(&file)),

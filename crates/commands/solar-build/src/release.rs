@@ -17,7 +17,7 @@ use crate::spec::{
     paths_set_later, variant_doubts,
 };
 use crate::variables::{Syntax, Variables};
-use crate::{Chart, Context, NO_PREFIX, Object, Package, check, ignore, input, sops, values};
+use crate::{Chart, Context, NO_PREFIX, Object, Package, check, ignore, sops, values};
 
 const SCHEME: &str = "file://";
 /// The fields of `spec.chart` that only a folder has.
@@ -82,7 +82,7 @@ impl Request {
         if let Some(Value::Object(variants)) = request.object.pointer_mut("/spec/chart/variants") {
             variants.values_mut().filter(|it| it.is_null()).for_each(|it| *it = "".into());
         }
-        input::drop_nulls(&mut request.object);
+        solar_input::drop_nulls(&mut request.object);
         if !request.object["metadata"].is_object() {
             request.errors.push("metadata.name is missing".to_owned());
             return request;
@@ -262,7 +262,7 @@ impl Request {
     fn check(&self, has_secrets: bool) -> Result<(), String> {
         let in_file = |why: String| format!("{}: {why}", self.file);
         let mut object = self.object.clone();
-        input::drop_nulls(&mut object);
+        solar_input::drop_nulls(&mut object);
         sops::check(&object).map_err(in_file)?;
         let Some(kind) = check::own_kind(&self.object).map_err(in_file)? else { return Ok(()) };
         if self.is_built && names_folder(&object["spec"]) {

@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use serde_json::Value;
 
-use crate::{Object, input, release};
+use crate::{Object, release};
 
 pub(crate) const NO_OBJECT: &str = "the files contain no object; -R also reads the folders within a folder";
 pub(crate) const MISSPELT: &str = "is left out: write its extension in lower case if it is a manifest";
@@ -51,8 +51,8 @@ impl Source {
 
     pub fn content(&self) -> &Content {
         self.content.get_or_init(|| {
-            let text = input::text(&self.path);
-            let objects = text.clone().and_then(|text| input::written_objects(&text));
+            let text = solar_input::text(&self.path);
+            let objects = text.clone().and_then(|text| solar_input::written_objects(&text));
             let has_own_kinds = match &objects {
                 Ok(objects) => objects.iter().any(crate::check::is_own_kind),
                 Err(_) => text.map_or(true, |text| text.contains(&format!("{}/v1", solar_api::GROUP))),

@@ -6,7 +6,7 @@ use serde_json::Value;
 use solar_api::JsonObject;
 use solar_core::values::merge;
 
-use crate::{Context, input, lock, sops};
+use crate::{Context, lock, sops};
 
 pub(crate) const FILES: &str = "valuesFiles";
 
@@ -66,14 +66,14 @@ fn take_layers(
 fn read(context: &Context<'_>, folder: &Path, file: &str) -> Result<JsonObject, String> {
     let path = context.root.resolve(folder, file)?;
     lock(&context.values_files).insert(path.clone());
-    input::text(&path)
+    solar_input::text(&path)
         .and_then(|text| parse(&text))
         .map_err(|why| format!("{}: {why}", context.root.show(&path)))
 }
 
 fn parse(text: &str) -> Result<JsonObject, String> {
     sops::check_text(text.as_bytes())?;
-    let mut documents = input::parse(text)?;
+    let mut documents = solar_input::parse(text)?;
     documents.retain(|document| !document.is_null());
     documents.iter().try_for_each(sops::check)?;
     match (documents.pop(), documents.is_empty()) {

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use serde_json::{Value, json};
-use solar_build::input::documents;
+use solar_input::documents;
 
 use crate::application::{Application, Content, Fetched};
 use crate::checkout::{Checkouts, inside};

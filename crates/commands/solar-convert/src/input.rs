@@ -90,7 +90,7 @@ impl Cluster {
     /// If the text may be incomplete. The message quotes nothing of it.
     pub fn add_file(&mut self, content: &str) -> Result<(), String> {
         let cut_off = |sign: &str| format!("{sign}, so it may be cut off: save it again");
-        let documents = solar_build::input::documents(content)
+        let documents = solar_input::documents(content)
             .map_err(|error| cut_off(&format!("line {} is neither YAML nor JSON", error.line)))?;
         if documents.iter().all(Value::is_null) {
             return Err(cut_off("it is empty"));

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use serde_json::{Value, json};
-use solar_build::input::documents;
+use solar_input::documents;
 
 use crate::application::{Application, Content, Fate, Kind};
 use crate::checkout::Checkouts;

@@ -1,6 +1,6 @@
 //! Refuses a run whose input the steps of an earlier run have changed.
 
-use solar_build::input::documents;
+use solar_input::documents;
 
 use crate::application::{Application, Kind};
 use crate::checkout::relative;

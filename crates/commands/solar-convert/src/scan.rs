@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use serde_json::Value;
-use solar_build::input::documents;
+use solar_input::documents;
 
 use crate::Disk;
 use crate::application::Kind;

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use solar_build::input::documents;
+use solar_input::documents;
 
 use crate::application::{Application, Kind};
 use crate::checkout::Checkouts;

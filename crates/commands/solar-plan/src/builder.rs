@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use solar_build::{Access, Commit, Options, Outcome, Sources};
-use solar_transfer::Progress;
+use solar_terminal::progress::Progress;
 use tokio_util::sync::CancellationToken;
 
 /// How to read the folders and values files of Releases.

@@ -30,9 +30,7 @@ use solar_explain::{Notice, escape};
 
 pub use self::builder::{Builder, Place};
 pub use self::folders::{Prepared, prepare_built};
-pub use self::manifests::EDITABLE;
 pub use self::offline::against_files;
-pub use self::own::checked_release;
 use self::report::Report;
 pub use self::report::{NO_DELETIONS, failed_on, failure_as_markdown};
 pub use self::request::{Finding, Format, Rendering, Request};

@@ -1,22 +1,10 @@
 //! Picks the manifests that matter for a plan.
 
 use serde_json::Value;
-use solar_build::input::drop_nulls;
 use solar_build::{Object, check};
 use solar_core::object::ObjectName;
+use solar_input::drop_nulls;
 use solar_terminal::warn;
-
-/// The kinds that users write, and that decide what a Target installs.
-pub const EDITABLE: [&str; 8] = [
-    "ComponentVersion",
-    "Profile",
-    "ReferenceGrant",
-    "Registry",
-    "RegistryBinding",
-    "Release",
-    "ReleaseBinding",
-    "Target",
-];
 
 /// An object of a kind that matters for charts.
 #[derive(Clone)]
@@ -49,7 +37,7 @@ pub(super) fn pick(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest
 fn manifest(file: &str, mut object: Value, namespace: &str) -> Result<Option<Manifest>, String> {
     drop_nulls(&mut object);
     let own = check::own_kind(&object)?;
-    let Some(kind) = EDITABLE.into_iter().find(|known| Some(*known) == own) else { return Ok(None) };
+    let Some(kind) = check::EDITABLE.into_iter().find(|known| Some(*known) == own) else { return Ok(None) };
     let name = check::name_and_fields(kind, &object, namespace)?;
     Ok(Some(Manifest { file: file.to_owned(), kind, name, object }))
 }

@@ -8,11 +8,9 @@ use jiff::Timestamp;
 use kube::Client;
 use serde::Serialize;
 use serde_json::{Value, json};
-use solar_api::Release;
+use solar_build::check::checked_release;
 use solar_core::cache::Cache;
-use solar_core::delivery::Content;
 use solar_core::object::ObjectName;
-use solar_core::rollout::Stages;
 use solar_core::table::IndexKey;
 use solar_explain::escape;
 use solar_fleet::{Raw, Source};
@@ -98,18 +96,6 @@ pub(super) async fn show(
     };
     warnings.push(doubt);
     Ok(Plan { text, has_changes: !changes.is_empty(), warnings, ..Plan::default() })
-}
-
-/// Parses a Release.
-///
-/// # Errors
-/// Names a mistake that shows without the rest of the fleet.
-pub fn checked_release(name: &ObjectName, object: &Value) -> Result<Release, String> {
-    let release: Release = serde_json::from_value(object.clone()).map_err(|error| error.to_string())?;
-    release.spec.rollout.as_ref().map(Stages::parse).transpose()?;
-    super::shorthand::check(name, &release.spec)?;
-    Content::of(&release.spec, &name.namespace).fault().map_or(Ok(()), Err)?;
-    Ok(release)
 }
 
 /// Returns the spec and the labels of `object`, or the mistake in a Release.

@@ -3,8 +3,8 @@
 use clap::ValueEnum as _;
 use serde_json::json;
 use solar_explain::escape;
-use solar_review::markdown::{self, Block};
 use solar_review::{Review, text};
+use solar_terminal::markdown::{self, Block};
 use solar_terminal::{Color, Terminal, counted};
 
 use super::changes::{Action, Change, Groups};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use solar_core::hostname::Hostname;
-use solar_transfer::Registries;
+use solar_registries::Registries;
 
 use crate::Builder;
 

@@ -13,19 +13,6 @@ use solar_core::release::{self, CachedRelease, Lookup, versions};
 use solar_core::rollout::Roster;
 use solar_core::{discovery, host, profile, registry};
 
-/// Refuses a spec that the API server or the controller would refuse.
-pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), String> {
-    if spec.chart.is_some() != spec.component_version_ref.is_empty() {
-        return Err(
-            "a Release needs either spec.chart or spec.componentVersionRef: set exactly one".to_owned()
-        );
-    }
-    if spec.defaults.is_some() && spec.target_namespace.as_ref().is_none_or(String::is_empty) {
-        return Err("spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there".to_owned());
-    }
-    spec.chart.iter().try_for_each(|source| Chart::new(name, source).component_spec().map(drop))
-}
-
 /// Brings the Profile of `release` in line with its selector, and returns the Release with its version. If the plan
 /// `looks_up` versions, a range that the controller has yet to look up stays open.
 pub(super) fn expand(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use krm::yaml::{self, Node};
+use kyaml::Node;
 
 type Files = BTreeMap<String, Vec<u8>>;
 
@@ -32,9 +32,9 @@ fn pack(files: &Files, edit: &dyn Fn(&str, &str) -> Option<String>) -> Option<By
 pub(crate) fn with_digest(files: &Files, version: &str) -> Option<Bytes> {
     let version = format!("{}+0123456789ab", version.trim_start_matches('v').split('+').next()?);
     pack(files, &|path, text| {
-        let mut documents = (path == "Chart.yaml").then(|| yaml::parse(text))?.ok()?;
+        let mut documents = (path == "Chart.yaml").then(|| kyaml::parse(text))?.ok()?;
         documents.first_mut()?.root.set("version", Node::string(&version));
-        Some(yaml::print(&documents))
+        Some(kyaml::print(&documents))
     })
 }
 

@@ -15,7 +15,6 @@ mod generated;
 pub mod helm;
 mod job;
 mod listed;
-pub mod markdown;
 mod neighbours;
 mod objects;
 pub mod patches;

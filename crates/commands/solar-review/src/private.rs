@@ -15,7 +15,7 @@ impl Private {
     /// Returns the texts in `files` of values. The name of a variant is no secret.
     pub fn of(files: &[&str]) -> Self {
         let mut texts = Vec::new();
-        for values in files.iter().flat_map(|text| solar_build::input::documents(text).unwrap_or_default()) {
+        for values in files.iter().flat_map(|text| solar_input::documents(text).unwrap_or_default()) {
             collect(&values, "", &mut texts);
         }
         texts.retain(|(text, path)| text.len() >= MIN_LENGTH && path != "variant");

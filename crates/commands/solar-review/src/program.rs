@@ -125,7 +125,7 @@ fn message(errors: &str) -> Option<String> {
 
 /// Returns the objects that a program has printed.
 pub(crate) fn parse(output: &[u8]) -> Result<Vec<Value>, Failure> {
-    solar_build::input::documents(&String::from_utf8_lossy(output))
+    solar_input::documents(&String::from_utf8_lossy(output))
         .map_err(|error| Failure::Broken(format!("the output of Helm cannot be parsed: {error}")))
 }
 

@@ -1,19 +1,13 @@
 //! Carries the charts and images of a Target to a site that has no route to their registries.
 //!
 //! [`export`] writes them to a file, [`import`] pushes that to the site's registry, and a [`Mirror`] lets the cluster pull from
-//! there. `build` and `plan` also use [`Registries`] and [`Progress`]. This crate is internal, so its items can change with any
-//! release.
+//! there. This crate is internal, so its items can change with any release.
 
 pub mod certificates;
 pub mod export;
 mod file;
 pub mod import;
 mod label;
-mod login;
 mod mirror;
-mod progress;
-mod registries;
 
 pub use self::mirror::Mirror;
-pub use self::progress::{Progress, size};
-pub use self::registries::{Registries, TRANSFERS, Threads, lacks_tls};

@@ -3,7 +3,9 @@
 //! This crate is internal, so its items can change with any release.
 
 pub mod interruption;
+pub mod markdown;
 pub mod program;
+pub mod progress;
 mod screen;
 pub mod signals;
 

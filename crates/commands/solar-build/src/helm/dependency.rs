@@ -7,7 +7,6 @@ use serde_json::Value;
 use solar_core::discovery::{Range, version};
 
 use super::CHART_YAML;
-use crate::input;
 use crate::root::Entry;
 
 #[derive(Clone, Debug, Default)]
@@ -42,8 +41,8 @@ pub(super) fn read(entries: &[Entry]) -> Result<(&'static str, Vec<Dependency>),
     let find = |name: &str| entries.iter().find(|it| it.name == Path::new(name));
     let listed_in = |name: &str| -> Result<Vec<Dependency>, String> {
         let Some(entry) = find(name) else { return Ok(Vec::new()) };
-        let documents = input::text(&entry.real)
-            .and_then(|text| input::parse(&text))
+        let documents = solar_input::text(&entry.real)
+            .and_then(|text| solar_input::parse(&text))
             .map_err(|why| format!("{name}: {why}"))?;
         let listed = documents.first().and_then(|it| it["dependencies"].as_array());
         Ok(listed.into_iter().flatten().map(Dependency::of).collect())

@@ -8,7 +8,7 @@ use tokio::process::Command;
 
 use super::dependency::Remote;
 use super::{Archive, CHART_YAML, helm, only_archive, temporary, write};
-use crate::{Context, input};
+use crate::Context;
 
 /// How to reach the dependencies of charts, where Helm's own configuration is not enough.
 #[derive(Clone, Copy, Debug, Default)]
@@ -90,8 +90,8 @@ fn configured(context: &Context<'_>) -> Result<Vec<Value>, String> {
     if !file.is_file() {
         return Ok(Vec::new());
     }
-    let documents = input::text(file)
-        .and_then(|it| input::parse(&it))
+    let documents = solar_input::text(file)
+        .and_then(|it| solar_input::parse(&it))
         .map_err(|why| format!("{}: {why}", file.display()))?;
     Ok(documents.first().and_then(|it| it["repositories"].as_array()).cloned().unwrap_or_default())
 }

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use serde_json::Value;
+use solar_input::filters;
 use solar_render::folder::Files;
 use tempfile::TempDir;
 use tokio::process::Command;
@@ -19,9 +20,7 @@ use tokio::process::Command;
 use self::dependency::{Dependency, Remote, Supply};
 pub use self::fetch::{Access, PlainHttp};
 use crate::root::Entry;
-use crate::{
-    Context, annotations, filters, git, ignore, input, kustomize, lock, objects, release, sops, sources,
-};
+use crate::{Context, annotations, git, ignore, kustomize, lock, objects, release, sops, sources};
 
 pub(crate) const CHART_YAML: &str = "Chart.yaml";
 /// The most bytes in the folder of a chart, including what `.helmignore` leaves out.
@@ -76,7 +75,9 @@ pub(crate) fn files(
         let text = String::from_utf8_lossy(bytes);
         let is_literal = path.starts_with("crds/") || path.starts_with("templates/") && !text.contains("{{");
         if is_literal && may_have_objects(path) {
-            errors.extend(input::check_separators(&text).err().map(|why| format!("{shown}/{path}: {why}")));
+            errors.extend(
+                solar_input::check_separators(&text).err().map(|why| format!("{shown}/{path}: {why}")),
+            );
         }
         if path.split('/').any(|part| part == "templates" || part == "values.yaml") {
             for doubt in annotations::lost_in_text(&text) {
@@ -191,10 +192,10 @@ fn placeholders(entries: &[Entry], archive: Option<&Archive>) -> Vec<String> {
 fn has_release(entry: &Entry) -> bool {
     let is_candidate = sources::is_manifest(&entry.name) && !entry.name.starts_with("templates");
     let text = is_candidate
-        .then(|| input::text(&entry.real).ok())
+        .then(|| solar_input::text(&entry.real).ok())
         .flatten()
         .filter(|it| it.contains(solar_api::GROUP));
-    text.and_then(|it| input::objects(&it).ok())
+    text.and_then(|it| solar_input::objects(&it).ok())
         .is_some_and(|objects| objects.iter().any(release::needs_build))
 }
 
@@ -235,7 +236,7 @@ fn remote_archive(context: &Context<'_>, folder: &Path, remote: Remote) -> Resul
     let name = format!("{}-{}.tgz", remote.name, remote.version);
     let path = folder.join("charts").join(&name);
     if path.exists() {
-        return Ok(Archive { name, bytes: input::bytes(&context.root.within(&path)?)?.into() });
+        return Ok(Archive { name, bytes: solar_input::bytes(&context.root.within(&path)?)?.into() });
     }
     let fetched = lock(&context.dependencies.remote).entry(remote.clone()).or_default().clone();
     fetched.get_or_init(|| fetch::archive(context, &remote)).clone()
@@ -250,7 +251,10 @@ fn only_archive(folder: &Path) -> Result<Archive, String> {
         .ok()
         .and_then(|mut all| all.next()?.ok())
         .ok_or("`helm` has written no archive")?;
-    Ok(Archive { name: entry.file_name().display().to_string(), bytes: input::bytes(&entry.path())?.into() })
+    Ok(Archive {
+        name: entry.file_name().display().to_string(),
+        bytes: solar_input::bytes(&entry.path())?.into(),
+    })
 }
 
 pub(crate) fn temporary() -> Result<TempDir, String> {

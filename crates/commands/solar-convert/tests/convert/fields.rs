@@ -36,7 +36,7 @@ mod system {
     fn each_field_in_the_crds_of_flux_and_argo_cd_has_a_decision() {
         let Some(mut files) = test_bed::crds_of_flux() else { return };
         files.push(test_bed::optional_tool("application-crd.yaml").expect("`make tools` provides it"));
-        let read = |file| solar_build::input::documents(&std::fs::read_to_string(file).unwrap()).unwrap();
+        let read = |file| solar_input::documents(&std::fs::read_to_string(file).unwrap()).unwrap();
         let crds: Vec<_> = files.iter().flat_map(read).collect();
         let sources = ["GitRepository", "OCIRepository", "HelmRepository", "HelmChart", "Bucket"]
             .map(|it| (it, SOURCES));

@@ -10,8 +10,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use solar_build::input::documents;
 use solar_convert::{Cluster, Disk, Options, Repository, convert};
+use solar_input::documents;
 
 const URL: &str = "https://git.example.com/platform";
 const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n";

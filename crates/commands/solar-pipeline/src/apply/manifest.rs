@@ -9,7 +9,7 @@ use solar_api::names::{
     APPLIED_ANNOTATION, LAST_APPLIED_ANNOTATION, SET_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_FILE_ANNOTATION,
     SOURCE_FOLDER_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
 };
-use solar_build::{Object, input};
+use solar_build::Object;
 
 use super::api::{Discovery, Resource};
 use crate::fields;
@@ -149,7 +149,7 @@ fn defined_by(crd: &Value, api_version: &str, kind: &str) -> Option<Resource> {
 
 /// Gives `object` the form in which the server stores it, as far as that is known, and returns its key.
 fn normalize(object: &mut Value, namespace: &str) -> Result<Key, String> {
-    input::drop_nulls(object);
+    solar_input::drop_nulls(object);
     strip(object);
     let text = |path: &[&str]| match fields::get(object, path) {
         Some(Value::String(text)) if !text.is_empty() => Ok(text.clone()),
@@ -213,7 +213,7 @@ mod tests {
 
     fn normalized(fields: &str) -> Result<Value, String> {
         let mut object =
-            input::documents(&format!("{{apiVersion: v1, kind: Secret, {fields}}}")).unwrap().remove(0);
+            solar_input::documents(&format!("{{apiVersion: v1, kind: Secret, {fields}}}")).unwrap().remove(0);
         normalize(&mut object, "fleet").map(|_| without_notes(&object))
     }
 

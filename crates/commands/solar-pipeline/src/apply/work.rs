@@ -32,7 +32,7 @@ pub(super) struct Work<'a> {
 
 /// Finds the mistakes that the API server accepts, but `plan` and the controller do not.
 fn check_meaning(key: &Key, object: &Value) -> Result<(), String> {
-    let Some(kind) = solar_plan::EDITABLE.into_iter().find(|it| Some(*it) == key.own_kind()) else {
+    let Some(kind) = solar_build::check::EDITABLE.into_iter().find(|it| Some(*it) == key.own_kind()) else {
         return Ok(());
     };
     let (name, mut snapshot) = (key.object_name(), Snapshot::default());
@@ -43,7 +43,7 @@ fn check_meaning(key: &Key, object: &Value) -> Result<(), String> {
     );
     match snapshot.cache.unreadable.get(kind, &name) {
         Some(unreadable) => Err(unreadable.cause.clone()),
-        None if kind == "Release" => solar_plan::checked_release(&name, object).map(drop),
+        None if kind == "Release" => solar_build::check::checked_release(&name, object).map(drop),
         None => Ok(()),
     }
 }

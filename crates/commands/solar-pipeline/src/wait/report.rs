@@ -34,7 +34,7 @@ impl Format {
         match self {
             Self::Text => None,
             Self::Markdown => {
-                Some(solar_review::markdown::comment("Error", [&[escape::line(message)], &[]], &[]))
+                Some(solar_terminal::markdown::comment("Error", [&[escape::line(message)], &[]], &[]))
             }
             Self::Json => Some(format!("{:#}", json!({ "result": "error", "message": message }))),
         }
@@ -226,7 +226,7 @@ impl Report {
         let heading = self.verdict().outcome().2;
         match format {
             Format::Text => format!("{heading}: {}", self.lines().join("\n")),
-            Format::Markdown => solar_review::markdown::comment(heading, [&self.lines(), &[]], &[]),
+            Format::Markdown => solar_terminal::markdown::comment(heading, [&self.lines(), &[]], &[]),
             Format::Json => format!("{:#}", self.json()),
         }
     }

@@ -8,7 +8,7 @@ pub(super) fn check(old: &[Object], new: &[Object], namespace: &str) -> Result<O
     use std::collections::BTreeMap;
 
     use serde_json::json;
-    use solar_build::{check, input};
+    use solar_build::check;
 
     use crate::folders::name_of;
 
@@ -28,7 +28,7 @@ pub(super) fn check(old: &[Object], new: &[Object], namespace: &str) -> Result<O
     }
     let store = |object: &Object| {
         let (name, mut value) = (name_of(object, namespace), object.value.clone());
-        input::drop_nulls(&mut value);
+        solar_input::drop_nulls(&mut value);
         value["metadata"]["namespace"] = json!(*name.namespace);
         if let Some(metadata) = value["metadata"].as_object_mut() {
             metadata.retain(|key, _| key != "resourceVersion" && key != "uid");
@@ -56,7 +56,7 @@ pub(super) fn check(old: &[Object], new: &[Object], namespace: &str) -> Result<O
 #[cfg(feature = "dev")]
 fn check_outside_spec(object: &serde_json::Value) -> Result<(), String> {
     let mut object = object.clone();
-    solar_build::input::drop_nulls(&mut object);
+    solar_input::drop_nulls(&mut object);
     let metadata: kube::api::ObjectMeta =
         serde_path_to_error::deserialize(&object["metadata"]).map_err(|error| format!("metadata.{error}"))?;
     let known = serde_json::json!(metadata);

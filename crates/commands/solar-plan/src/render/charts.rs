@@ -11,8 +11,8 @@ use oci_registry::{Digest, Endpoint, File, OciError, OciErrorKind, Reference};
 use solar_build::{Object, Package};
 use solar_core::discovery::Range;
 use solar_core::host::{self, shown};
+use solar_registries::{Registries, TRANSFERS, lacks_tls};
 use solar_review::{Address, Chart, Charts, NoChart};
-use solar_transfer::{Registries, TRANSFERS, lacks_tls};
 use url::Url;
 
 /// The charts that this run has built, by their versions, which name their contents.

@@ -14,8 +14,8 @@ use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
 use solar_review::{Job, Options, Review, Side, Stage};
 use solar_terminal::interruption::interruptible;
+use solar_terminal::progress::Progress;
 use solar_terminal::{Color, Terminal};
-use solar_transfer::Progress;
 
 pub(super) use self::charts::{Access, Built};
 use self::residents::Residents;

@@ -14,6 +14,7 @@ use kube::Client;
 use serde_json::Value;
 use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_api::{self as api, JsonObject};
+use solar_build::check::EDITABLE;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::packed::Packed;
@@ -33,7 +34,7 @@ use solar_fleet::{Raw, Source};
 use self::previews::{Installed, Past, Previewed};
 use self::untouched::Decisions;
 use super::apply::{Applied, apply};
-use super::manifests::{EDITABLE, Manifest};
+use super::manifests::Manifest;
 use super::workloads::{Charts, Workload, Workloads};
 
 /// The kinds that say which version a range stands for. Without them, a plan has doubts.
@@ -246,7 +247,7 @@ impl World {
         self.objects.add(kind, &raw);
         let release = self.objects.releases.get(name).filter(|_| *kind == "Release");
         release.and_then(|it| it.spec.rollout.as_ref()).map(Stages::parse).transpose()?;
-        release.map(|it| super::shorthand::check(name, &it.spec)).transpose()?;
+        release.map(|it| solar_build::check::check_shorthand(name, &it.spec)).transpose()?;
         Ok(lost_nulls)
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use krm::yaml::{self, Node, Style};
+use kyaml::{Node, Style};
 
 use super::{Fault, Place, Refusal};
 use crate::program::parse;
@@ -17,7 +17,7 @@ pub(crate) fn read_as_flux(output: &[u8]) -> (Vec<u8>, Vec<Fault>) {
     let (mut parts, mut found) = (Vec::new(), Vec::new());
     // One at a time, because the limits of the parser count for its whole input.
     for part in String::from_utf8_lossy(output).split("\n---\n") {
-        let mut documents = yaml::parse(&format!("{part}\n")).unwrap_or_default();
+        let mut documents = kyaml::parse(&format!("{part}\n")).unwrap_or_default();
         if let [only] = &documents[..]
             && has_repeated_key(&only.root)
             && let Ok([object]) = parse(part.as_bytes()).as_deref()
@@ -25,7 +25,7 @@ pub(crate) fn read_as_flux(output: &[u8]) -> (Vec<u8>, Vec<Fault>) {
             note_repeated_keys(&only.root, Place::top(object, &mut found));
         }
         let quoted: usize = documents.iter_mut().map(|it| quote_words(&mut it.root)).sum();
-        parts.push(if quoted > 0 { yaml::print(&documents) } else { part.to_owned() });
+        parts.push(if quoted > 0 { kyaml::print(&documents) } else { part.to_owned() });
     }
     (parts.join("\n---\n").into_bytes(), found)
 }

@@ -4,7 +4,6 @@
 
 use serde_json::Value;
 use solar_api::{HelmPatch, ObjectSelector};
-use solar_build::input;
 
 use crate::objects::group_and_version;
 
@@ -23,7 +22,7 @@ pub fn estimate(objects: &[Value], patches: &[HelmPatch]) -> Result<Vec<Value>, 
     let mut between = Vec::new();
     for (number, HelmPatch { patch, target }) in patches.iter().enumerate() {
         let failed = |why: String| format!("spec.helm.patches[{number}] cannot be applied: {why}");
-        for document in input::documents(patch).map_err(|error| failed(error.to_string()))? {
+        for document in solar_input::documents(patch).map_err(|error| failed(error.to_string()))? {
             let target = target.clone().unwrap_or_else(|| named_by(&document));
             for (least, most) in least.iter_mut().zip(&mut most) {
                 match applies(&target, least) {

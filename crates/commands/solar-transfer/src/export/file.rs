@@ -5,10 +5,10 @@ use std::path::Path;
 
 use oci_registry::TransferError;
 use oci_registry::image_layout::{self, Inventory};
+use solar_terminal::progress::Progress;
 
 use super::source::{Source, each};
 use super::wanted::Wanted;
-use crate::Progress;
 
 /// Writes the file under another name, and renames it when it is complete. Returns its size.
 pub(super) async fn write(

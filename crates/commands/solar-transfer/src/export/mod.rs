@@ -18,9 +18,9 @@ use std::path::{Path, PathBuf};
 use jiff::Timestamp;
 use oci_registry::Digest;
 use oci_registry::image_layout::Inventory;
-use solar_build::input;
 use solar_cluster::Connection;
 use solar_core::object::ObjectName;
+use solar_registries::Registries;
 use solar_review::helm::Helm;
 
 pub use self::delivery::Delivery;
@@ -29,7 +29,6 @@ use self::find::Search;
 pub use self::platform::Platform;
 use self::source::{ImageSource, Source};
 use self::wanted::Wanted;
-use crate::Registries;
 use crate::file::{beside_bootstrap, read_file};
 use crate::label::{Label, Reason};
 
@@ -197,7 +196,7 @@ fn images(flag: &str, references: &[String]) -> Result<Vec<Wanted>, String> {
 fn further_images(options: &Options<'_>) -> Result<Vec<Wanted>, String> {
     let mut wanted = images("--image", options.image)?;
     for path in options.images_from {
-        let text = input::text(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+        let text = solar_input::text(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
         wanted.extend(wanted::of_list(&path.display().to_string(), &text)?);
     }
     Ok(wanted)

@@ -11,9 +11,9 @@ use oci_registry::{
 };
 use solar_core::host;
 use solar_core::hostname::{Hostname, is_within};
+use solar_registries::{Registries, TRANSFERS};
 
 use super::wanted::{Role, Wanted};
-use crate::{Registries, TRANSFERS};
 
 /// Does `work` for several items at once, and returns the results in their order. The first failure cancels the rest.
 pub(super) async fn each<T, R>(

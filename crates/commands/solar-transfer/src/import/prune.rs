@@ -5,7 +5,6 @@ use std::path::Path;
 
 use oci_registry::{UntagOutcome, UntagProgress, UntagRequest, untag};
 use solar_api::{ChartState, ReportedChart, TargetReport, TargetReportSpec};
-use solar_build::input;
 use solar_terminal::warning;
 
 use super::record::{Imported, Record, Tag};
@@ -18,10 +17,10 @@ const KEPT_FILES: usize = 3;
 /// Reads the output of `report` for `target`.
 pub(super) fn read_report(path: &Path, target: &str) -> Result<TargetReportSpec, String> {
     let refuse = |why: &dyn std::fmt::Display| format!("cannot use {} as the report: {why}", path.display());
-    let documents =
-        input::documents(&input::text(path).map_err(|why| refuse(&why))?).map_err(|why| refuse(&why))?;
+    let documents = solar_input::documents(&solar_input::text(path).map_err(|why| refuse(&why))?)
+        .map_err(|why| refuse(&why))?;
     let mut report = documents.into_iter().find(|it| it["kind"] == "TargetReport");
-    report.iter_mut().for_each(input::drop_nulls);
+    report.iter_mut().for_each(solar_input::drop_nulls);
     let report = report.and_then(|it| serde_json::from_value::<TargetReport>(it).ok());
     let TargetReport { metadata, spec, .. } =
         report.ok_or_else(|| refuse(&"it is not the output of `report`, or it is cut off"))?;

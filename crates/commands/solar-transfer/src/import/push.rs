@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use oci_registry::image_layout::{Entry, Extent, LayoutFile, Part};
 use oci_registry::{Digest, Reference, TransferError};
+use solar_terminal::progress::Progress;
 
 use super::record::{Tag, tagged};
 use super::site::Site;
-use crate::Progress;
 use crate::file::{beside_bootstrap, damaged, read_file};
 use crate::label::Label;
 

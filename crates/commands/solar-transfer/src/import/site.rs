@@ -9,9 +9,9 @@ use serde_json::json;
 use solar_core::hash::sha256_hex;
 use solar_core::hostname::{Hostname, is_within};
 use solar_core::layout;
+use solar_registries::Registries;
 
 use super::record::{MAX_RECORD, Record};
-use crate::Registries;
 
 /// The repository with a record for each Target. No mirrored repository has this name, because those begin with a host.
 const RECORDS: &str = "imports";

@@ -5,7 +5,7 @@ use super::*;
 use crate::record::Key;
 
 fn yaml(text: &str) -> Value {
-    solar_build::input::documents(&format!("{{{text}}}")).unwrap().remove(0)
+    solar_input::documents(&format!("{{{text}}}")).unwrap().remove(0)
 }
 
 fn set(name: &str) -> Set {

@@ -6,7 +6,6 @@ mod words;
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
-use solar_build::input;
 
 use self::parts::Defaults;
 pub(super) use self::words::has_version;
@@ -129,7 +128,7 @@ impl Scan<'_> {
         let is_file = text.contains('\n') || text.starts_with(['{', '[']);
         let may_have_parts = || ["mage", "epository"].iter().any(|it| text.contains(it));
         let documents = (is_file && self.nesting < MAX_NESTING && may_have_parts())
-            .then(|| input::documents(text).ok())??;
+            .then(|| solar_input::documents(text).ok())??;
         documents.iter().all(|it| it.is_object() || it.is_array()).then_some(documents)
     }
 }

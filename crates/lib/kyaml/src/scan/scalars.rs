@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::{Mark, Result, Scanner, TAB, break_length, is_blank};
-use crate::yaml::Style;
+use crate::Style;
 
 impl<'t> Scanner<'t> {
     /// Scans a plain scalar, which may have several lines.

@@ -1,10 +1,10 @@
 //! Recognizes files that a filter of git should have replaced during the checkout.
 
 /// A pointer of Git LFS has fewer bytes than this.
-pub(crate) const MAX_POINTER: usize = 1024;
+pub const MAX_POINTER: usize = 1024;
 
 /// Refuses a pointer of Git LFS and a locked file of git-crypt. The first [`MAX_POINTER`] bytes are enough.
-pub(crate) fn check(bytes: &[u8]) -> Result<(), String> {
+pub fn check(bytes: &[u8]) -> Result<(), String> {
     let is_pointer = bytes.len() < MAX_POINTER
         && bytes.starts_with(b"version https://git-lfs.github.com/spec/")
         && String::from_utf8_lossy(bytes).contains("\noid ");

@@ -6,8 +6,9 @@ use std::fmt::Write;
 use super::parse::{MAX_NODES, parse_document};
 use super::resolve::parse_integer;
 use super::{Document, Kind, Node};
-use crate::functions::limits::MAX_BYTES;
 
+/// The longest JSON text. Aliases can make it far longer than its YAML.
+const MAX_BYTES: usize = 64 << 20;
 /// The maximum nesting depth, after resolving aliases.
 const MAX_DEPTH: usize = 1000;
 

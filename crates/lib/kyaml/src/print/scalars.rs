@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use super::{Printer, Ready, line_length};
-use crate::yaml::Style;
-use crate::yaml::scan::{break_length, is_blank};
+use crate::Style;
+use crate::scan::{break_length, is_blank};
 
 /// The styles that can represent a string.
 #[derive(Clone, Copy, Default)]

@@ -8,7 +8,6 @@ use std::sync::{Mutex, PoisonError};
 
 use oci_registry::Credentials;
 use serde_json::Value;
-use solar_build::input;
 use solar_core::credential::{self, CredentialError, Fault};
 use solar_core::host;
 use solar_terminal::warning;
@@ -66,7 +65,7 @@ impl Logins {
 }
 
 fn read_config(path: &Path) -> Result<(PathBuf, String), String> {
-    let text = input::text(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+    let text = solar_input::text(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
     Ok((path.to_owned(), text))
 }
 

@@ -2,10 +2,11 @@
 //!
 //! Formatting and parsing again can change a document: comments move, and folded strings gain empty lines. kpt does
 //! both before and after each function, so a pipeline must do the same to produce the same bytes.
+//!
+//! This crate is an internal part of the program, and may change in any release. The exception is each item that `krm::yaml`
+//! re-exports.
 
 use std::borrow::Cow;
-
-use crate::error::Invalid;
 
 mod comment;
 mod diagnose;
@@ -103,11 +104,11 @@ pub fn print<'a>(documents: impl IntoIterator<Item = &'a Document>) -> String {
 }
 
 /// Formats a value as a document of its own, without a final line break.
-pub(crate) fn print_node(root: &Node) -> String {
+pub fn print_node(root: &Node) -> String {
     print::print_root(root).trim().to_owned()
 }
 
 /// Formats a value as JSON, with sorted keys and resolved aliases and merge keys.
-pub fn print_json(root: &Node) -> Result<String, Invalid> {
-    Ok(json::print(root)?)
+pub fn print_json(root: &Node) -> Result<String, String> {
+    json::print(root)
 }

@@ -1,22 +1,24 @@
-//! Reads the manifests that the user names.
+//! Reads the files and manifests that the user names, in the encodings in which people save them.
+//!
+//! This crate is internal, so its items can change with any release.
 
+pub mod filters;
 mod yaml;
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use krm::yaml::ParseError;
+use kyaml::ParseError;
 use serde_json::Value;
 
 use self::yaml::Joined;
-use crate::filters;
 
 /// The largest file, in bytes.
 const MAX_FILE: u64 = 64 << 20;
 
 /// Returns the content of a file. `-` is standard input.
-pub(crate) fn bytes(path: &Path) -> Result<Vec<u8>, String> {
+pub fn bytes(path: &Path) -> Result<Vec<u8>, String> {
     let source: Box<dyn Read> = if path == Path::new("-") {
         Box::new(io::stdin())
     } else {
@@ -60,7 +62,7 @@ fn read(text: &str, joined: Joined) -> Result<Vec<Value>, ParseError> {
 }
 
 /// Like [`documents`], with a sentence for an error.
-pub(crate) fn parse(text: &str) -> Result<Vec<Value>, String> {
+pub fn parse(text: &str) -> Result<Vec<Value>, String> {
     filters::check(text.as_bytes())?;
     documents(text).map_err(sentence)
 }
@@ -70,18 +72,18 @@ fn sentence(error: ParseError) -> String {
 }
 
 /// Returns the objects in a text, with the items of each list in its place.
-pub(crate) fn objects(text: &str) -> Result<Vec<Value>, String> {
+pub fn objects(text: &str) -> Result<Vec<Value>, String> {
     parse(text).map(flattened)
 }
 
 /// Like [`objects`], for a file that a person has written. After a forgotten `---`, the lost object would be deleted.
-pub(crate) fn written_objects(text: &str) -> Result<Vec<Value>, String> {
+pub fn written_objects(text: &str) -> Result<Vec<Value>, String> {
     filters::check(text.as_bytes())?;
     read(text, Joined::Refused).map(flattened).map_err(sentence)
 }
 
 /// Refuses a forgotten `---` in a file that another program reads. All other faults are left to that program.
-pub(crate) fn check_separators(text: &str) -> Result<(), String> {
+pub fn check_separators(text: &str) -> Result<(), String> {
     let may_repeat =
         text.split("\n---").any(|it| it.lines().filter(|line| line.starts_with("kind:")).count() > 1);
     if may_repeat && documents(text).is_ok() { written_objects(text).map(drop) } else { Ok(()) }

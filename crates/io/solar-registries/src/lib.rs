@@ -1,4 +1,8 @@
 //! Access to registries with the user's credentials, and parallel transfers.
+//!
+//! This crate is internal, so its items can change with any release.
+
+mod login;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -9,7 +13,7 @@ use oci_registry::{Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient
 use tokio::runtime::{self, Runtime};
 use tokio_util::sync::CancellationToken;
 
-use crate::login::{Login, Logins};
+use self::login::{Login, Logins};
 
 /// How many transfers run at once.
 pub const TRANSFERS: usize = 4;

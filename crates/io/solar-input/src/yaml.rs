@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use krm::yaml::{self, Kind, Node, ParseError, Style};
+use kyaml::{Kind, Node, ParseError, Style};
 use serde_json::{Map, Number, Value};
 
 /// The maximum nesting of a manifest, as for objects from an API server.
@@ -31,7 +31,7 @@ pub(super) fn documents(text: &str, joined: Joined) -> Result<Vec<Value>, ParseE
     for part in text.split_inclusive("\n---") {
         let part = part.strip_suffix("---").filter(|rest| rest.ends_with('\n')).unwrap_or(part);
         let in_file = |error: ParseError| ParseError { line: lines + error.line, ..error };
-        for document in yaml::parse(part).map_err(in_file)? {
+        for document in kyaml::parse(part).map_err(in_file)? {
             documents.push(Reader { joined, ..Reader::default() }.value(&document.root, 0).map_err(in_file)?);
         }
         lines += u32::try_from(part.matches('\n').count()).unwrap_or_default();
@@ -126,7 +126,7 @@ fn scalar(node: &Node) -> Option<Value> {
         _ if may_be_boolean && FALSE.contains(&text) => Some(false.into()),
         "!!bool" => None,
         "!!null" => Some(Value::Null),
-        "!!int" => yaml::print_json(&Node::plain(text)).ok()?.trim().parse().ok().map(Value::Number),
+        "!!int" => kyaml::print_json(&Node::plain(text)).ok()?.trim().parse().ok().map(Value::Number),
         "!!float" => Number::from_f64(text.replace('_', "").parse().ok()?).map(Value::Number),
         "!!binary" => {
             let bytes = BASE64_STANDARD.decode(text.replace(['\n', '\r'], "")).ok()?;
