@@ -7,6 +7,7 @@ use solar_core::object::ObjectName;
 
 use super::app::App;
 use crate::adapters::kubernetes::{Expect, Namespaced, kind_name, persistently};
+use crate::adapters::log_targets;
 use crate::adapters::memory::{Need, Reservation};
 
 /// A piece of work for an object.
@@ -67,7 +68,7 @@ impl Work<'_> {
         if let Err(error) =
             persistently(|| app.api.merge::<PartialObjectMeta<K>>(self.object, expect, change.clone())).await
         {
-            tracing::debug!(%error, "the note about an attempt is not written");
+            tracing::debug!(target: log_targets::INPUT, %error, "the note about an attempt is not written");
         }
     }
 }

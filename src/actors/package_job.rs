@@ -18,8 +18,7 @@ use solar_core::package_revision::{
     is_numbered_before, is_rendered_already, manifest,
 };
 use solar_core::pending::PendingWrite;
-use solar_core::render_task::Origin;
-use solar_core::render_task::{Fault, JobOutcome};
+use solar_core::render_task::{Fault, JobOutcome, Origin};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -28,6 +27,7 @@ use super::error::package_job_failed;
 use super::input::Work;
 use super::package_content::write_content_status;
 use crate::adapters::kubernetes::{ApiError, Problem, json_patch, persistently};
+use crate::adapters::log_targets;
 use crate::adapters::memory::{Need, Reservation};
 use crate::messages::package_revision::PackageRevisionMessage;
 use crate::messages::render_pool::{Admission, RenderJob, Rendered, RunningJob, SlotGuard};
@@ -257,7 +257,7 @@ impl PackageJob {
                     }
                 }
                 Err(_) => {
-                    tracing::debug!(%name, "the results of the functions are not written");
+                    tracing::debug!(target: log_targets::PACKAGE_JOB, %name, "the results of the functions are not written");
                     break;
                 }
             }

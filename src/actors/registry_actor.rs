@@ -25,6 +25,7 @@ use tokio::time::Instant;
 use super::app::App;
 use super::availability_check::{CheckEnd, Refused, check, wanted};
 use crate::adapters::bucket::{PACE, TokenBucket};
+use crate::adapters::log_targets;
 use crate::messages::component_version::ComponentVersionMessage;
 use crate::messages::registry_actor::{CheckManifest, StopChecking};
 
@@ -134,7 +135,7 @@ impl RegistryActor {
     /// the same order. The token bucket is kept, so that a restart causes no additional requests to registries.
     fn start_again(&mut self, reason: String) {
         metrics::counter!("solar_actor_restarts_total", "kind" => KIND).increment(1);
-        tracing::error!(reason, "the registry actor failed and is restarted");
+        tracing::error!(target: log_targets::REGISTRY_ACTOR, reason, "the registry actor failed and is restarted");
         self.turns = self.turns.emptied();
         for running in std::mem::take(&mut self.running).into_values() {
             running.stop.abort();
@@ -288,7 +289,7 @@ impl RegistryActor {
 
     /// Reports a failed result for a check whose task died.
     fn died(&self, version: &ObjectName, died: &Died) {
-        tracing::warn!(%version, %died, "an availability check had no result");
+        tracing::warn!(target: log_targets::REGISTRY_ACTOR, %version, %died, "an availability check had no result");
         metrics::counter!("solar_availability_checks_total", "result" => "died").increment(1);
         let Some((cached, subject)) = wanted(&self.app, version) else { return };
         let finding =

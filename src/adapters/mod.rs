@@ -7,6 +7,7 @@ pub mod git;
 pub mod kubernetes;
 pub mod leader_only;
 pub mod leadership;
+pub(crate) mod log_targets;
 pub mod memory;
 pub mod rng;
 pub mod traces;

@@ -30,8 +30,7 @@ use crate::adapters::clock::Clock;
 use crate::adapters::cpu::Cpu;
 use crate::adapters::kubernetes::{Api, EventSink, Payloads, SecretReads, SharedCache};
 use crate::adapters::memory::Budget;
-use crate::adapters::rng;
-use crate::adapters::traces;
+use crate::adapters::{log_targets, rng, traces};
 use crate::messages::registry_actor::CheckManifest;
 use crate::messages::render_pool::PoolMessage;
 use crate::messages::root::CriticalPartDied;
@@ -154,7 +153,7 @@ impl Application for App {
 
     fn span(key: &ActorKey, reason: ReconcileReason, parent: Option<&str>) -> tracing::Span {
         let span = tracing::info_span!(
-            "reconcile",
+            target: log_targets::APP, "reconcile",
             kind = key.kind.0,
             namespace = %key.object.namespace,
             name = %key.object.name,
@@ -197,7 +196,7 @@ impl App {
         };
         let registry = ports.registry.with_pauses(|host, pause| {
             tracing::info!(
-                host,
+                target: log_targets::APP, host,
                 seconds = pause.as_secs(),
                 "a registry has answered 429, so its requests pause"
             );
@@ -279,11 +278,11 @@ impl App {
 
     /// Reports to the root that a part that every object depends on has died.
     pub(super) fn report_death(&self, part: &str, reason: String) {
-        tracing::error!(part, reason, "a critical part died");
+        tracing::error!(target: log_targets::APP, part, reason, "a critical part died");
         if let Some(parts) = self.parts.get()
             && parts.root.try_send(CriticalPartDied { part: part.to_owned(), reason }).is_err()
         {
-            tracing::error!("the root could not be notified");
+            tracing::error!(target: log_targets::APP, "the root could not be notified");
         }
     }
 

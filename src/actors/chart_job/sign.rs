@@ -19,6 +19,7 @@ use super::push::{BUSY, Push};
 use crate::actors::error::JobEnd;
 use crate::actors::signing;
 use crate::adapters::kubernetes::Regarding;
+use crate::adapters::log_targets;
 use crate::messages::render_artifact::ArtifactMessage;
 
 impl Push {
@@ -113,7 +114,7 @@ impl Push {
             self.task.coordinates.chart_url(),
             manifests.join(", ")
         );
-        tracing::warn!(artifact = %name, note, "old signatures stay in the registry");
+        tracing::warn!(target: log_targets::CHART_SIGNING, artifact = %name, note, "old signatures stay in the registry");
         if let Some(artifact) = app.cache.read().render_artifacts.get(name) {
             let note = condition::fit_text(&note, condition::MAX_NOTE);
             let event = NewEvent { warning: true, reason: "OCICleanupFailed", note };

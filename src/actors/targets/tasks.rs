@@ -22,7 +22,7 @@ use crate::actors::error::ReconcileError;
 use crate::actors::references::{adopt, controlled_by};
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::adapters::memory::Reservation;
-use crate::adapters::traces;
+use crate::adapters::{log_targets, traces};
 
 pub(super) async fn create_release_task(
     ctx: &Context<TargetKind>,
@@ -96,9 +96,8 @@ fn note_created(
     let Some(cause) = error.refusal() else { return Err(error) };
     hurry_under_quota(&ctx.app, &cause);
     if state.refused(task, &cause, now) {
-        // Users filter logs by this name, so it does not follow the folder's.
         tracing::warn!(
-            target: "solar_controller::actors::target::tasks",
+            target: log_targets::TARGET_TASKS,
             owner = %ctx.key.object, %task, cause, "a RenderTask was refused"
         );
     }

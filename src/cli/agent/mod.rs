@@ -18,6 +18,7 @@ use tokio::net::TcpListener;
 use super::connection::{self, ConnectArgs, TargetArgs};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Cluster;
+use crate::adapters::log_targets;
 use crate::agent::{Agent, Connect, Program, token};
 use crate::http::address::{ListenAddress, listen};
 use crate::http::pages::{self, Page, Protection};
@@ -112,7 +113,7 @@ pub fn run(args: &AgentArgs) -> Result<(), String> {
             None => None,
         };
         let program = Arc::new(Program::new(args.version));
-        tracing::info!(reports_for = %agent.target, "the agent has started");
+        tracing::info!(target: log_targets::AGENT_COMMAND, reports_for = %agent.target, "the agent has started");
         tokio::select! {
             biased;
             _ = signals.next() => {}
