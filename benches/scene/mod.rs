@@ -6,7 +6,7 @@ use kube_embedded::Server;
 use object_actors::Spawner;
 use oci_embedded::{Access, Behaviour, RegistryStore};
 use serde_json::{Value, json};
-use solar_controller::actors::app::{Options, Ports};
+use solar_controller::actors::shared::app::{Options, Ports};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
 use solar_controller::adapters::kubernetes::{Api, bounded};

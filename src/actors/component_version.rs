@@ -12,15 +12,15 @@ use solar_core::component_version::availability::{self, AvailabilityStep, Findin
 use solar_core::component_version::{COMPONENT_VERSION, CachedComponentVersion};
 use solar_core::object::{Meta, ObjectName};
 
-use super::app::App;
-use super::error::ReconcileError;
-use super::explain::{Explain, status_change};
-use super::finalizers::{ensure, protect, remove_own};
-use super::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, keep};
-use super::unreadable;
+use super::shared::app::App;
+use super::shared::error::ReconcileError;
+use super::shared::explain::{Explain, status_change};
+use super::shared::finalizers::{ensure, protect, remove_own};
+use super::shared::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, keep};
+use super::shared::unreadable;
 use crate::adapters::kubernetes::Expect;
+use crate::messages::availability::CheckManifest;
 use crate::messages::component_version::ComponentVersionMessage;
-use crate::messages::registry_actor::CheckManifest;
 
 /// Maximum steps of one reconcile, which normally has a status write, a check request and a wait.
 const MAX_STEPS: usize = 8;

@@ -1,42 +1,23 @@
-//! The actors: thin shells that pass observations to `solar-core` and carry out its decisions. `kinds.rs` lists all
-//! kinds of objects that have actors.
+//! The actors: thin shells that pass observations to `solar-core` and carry out its decisions.
+//!
+//! Each module is an actor that `docs/start/design.md` lists, with its private parts below it. [`shared`] has what several of them use.
 
-pub mod access;
-pub mod app;
-pub mod availability_check;
+pub mod availability;
 pub mod binding;
-mod bootstrap_history;
-mod bootstrap_tags;
-mod chart_job;
 pub mod component_version;
 pub mod discovery;
-mod empty_repositories;
-pub mod error;
-pub mod explain;
-pub mod failures;
-pub mod finalizers;
-mod input;
-pub mod kinds;
-pub mod observed;
 pub mod package;
-mod package_content;
-pub mod package_git;
-mod package_job;
 pub mod package_revision;
-pub mod pending_writes;
 pub mod profile;
 pub mod protection;
-pub mod references;
 pub mod registry;
-pub mod registry_actor;
 pub mod release;
 pub mod render_artifact;
 pub mod render_pool;
 pub mod render_task;
 pub mod restore;
 pub mod root;
-mod signing;
+pub mod shared;
 pub mod target_report;
 pub mod targets;
-mod unreadable;
 pub mod watch;

@@ -26,9 +26,9 @@ use solar_core::package_revision::{
 use solar_core::pending::{PendingWrite, WATCH_LAG, is_overdue, settle};
 use solar_core::table::IndexKey;
 
-use super::app::App;
-use super::error::{ReconcileError, or_keep};
-use super::explain::Explain;
+use super::shared::app::App;
+use super::shared::error::{ReconcileError, or_keep};
+use super::shared::explain::Explain;
 use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::package_revision::PackageRevisionMessage;
 

@@ -18,13 +18,13 @@ use solar_core::profile::{
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::table::IndexKey;
 
-use super::app::App;
-use super::error::{ReconcileError, or_keep};
-use super::explain::{Explain, status_change};
-use super::finalizers::{ensure, protect, remove_own};
-use super::pending_writes::{ObjectMemory, catch_up, current, keep, write_status};
-use super::references::adopt;
-use super::unreadable;
+use super::shared::app::App;
+use super::shared::error::{ReconcileError, or_keep};
+use super::shared::explain::{Explain, status_change};
+use super::shared::finalizers::{ensure, protect, remove_own};
+use super::shared::pending_writes::{ObjectMemory, catch_up, current, keep, write_status};
+use super::shared::references::adopt;
+use super::shared::unreadable;
 use super::watch::barrier;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::messages::profile::ProfileMessage;

@@ -21,10 +21,10 @@ use solar_core::protection::{BlockedDeletion, BlockedStep, Protected, Referrer, 
 use solar_core::reference_grant::CachedGrant;
 use solar_core::target::TARGET;
 
-use super::app::{App, UNTIL_LISTED};
-use super::error::ReconcileError;
-use super::explain::Explain;
-use super::finalizers::protect;
+use super::shared::app::{App, UNTIL_LISTED};
+use super::shared::error::ReconcileError;
+use super::shared::explain::Explain;
+use super::shared::finalizers::protect;
 use crate::adapters::kubernetes::{
     ApiError, Expect, Namespaced, Problem, Regarding, kind_name, remove_finalizer,
 };

@@ -23,13 +23,13 @@ use solar_core::registry::{
 use solar_core::summary::observed_generation;
 use tokio::time::error::Elapsed;
 
-use super::access::{self, AccessError};
-use super::app::App;
-use super::error::{Consequence, Failed, ReconcileError, RegistryFailure, consequence};
-use super::explain::{Explain, status_change};
-use super::failures::log_change;
-use super::pending_writes::{ObjectMemory, catch_up, keep, observe, write_status};
-use super::{signing, unreadable};
+use super::shared::access::{self, AccessError};
+use super::shared::app::App;
+use super::shared::error::{Consequence, Failed, ReconcileError, RegistryFailure, consequence};
+use super::shared::explain::{Explain, status_change};
+use super::shared::failures::log_change;
+use super::shared::pending_writes::{ObjectMemory, catch_up, keep, observe, write_status};
+use super::shared::{signing, unreadable};
 use crate::adapters::kubernetes::{ApiError, Expect, Regarding};
 use crate::messages::registry::CredentialsUsed;
 
@@ -38,7 +38,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum steps of one reconcile, which has at most a status write, a check and a wait.
 const MAX_STEPS: usize = 4;
 
-/// The status actors of Registries. The [`RegistryActor`](super::registry_actor::RegistryActor) is another actor: it
+/// The status actors of Registries. The [`RegistryActor`](super::availability::RegistryActor) is another actor: it
 /// schedules the availability checks of ComponentVersions.
 pub struct RegistryStatusKind;
 

@@ -16,9 +16,9 @@ use solar_core::target::restore_labels::{
 };
 use solar_core::target::{RestoredKind, RestoredObject, TARGET};
 
-use super::app::App;
-use super::error::{ReconcileError, or_keep};
-use super::explain::Explain;
+use super::shared::app::App;
+use super::shared::error::{ReconcileError, or_keep};
+use super::shared::explain::Explain;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, Regarding};
 
 /// The most labels that one reconcile removes.

@@ -12,11 +12,11 @@ use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::target::TARGET;
 use solar_core::target_report::{self, CachedReport, TARGET_REPORT, Unfetched};
 
-use super::app::App;
 use super::discovery;
-use super::error::ReconcileError;
-use super::explain::{Explain, status_change};
-use super::pending_writes::write_status;
+use super::shared::app::App;
+use super::shared::error::ReconcileError;
+use super::shared::explain::{Explain, status_change};
+use super::shared::pending_writes::write_status;
 use crate::adapters::kubernetes::Expect;
 use crate::messages::render_artifact::ArtifactMessage;
 

@@ -13,8 +13,8 @@ use solar_core::share::Share;
 use solar_terminal::duration;
 
 use super::function_runner::FunctionRunnerArgs;
-use crate::actors::app::Options;
-use crate::actors::kinds::{ALL, CONTROLLERS, Controller};
+use crate::actors::root::kinds::{ALL, CONTROLLERS, Controller};
+use crate::actors::shared::app::Options;
 use crate::http::address::ListenAddress;
 use crate::http::endpoints::{Port, Settings};
 use crate::http::tls::CertificateFiles;
@@ -405,7 +405,7 @@ mod tests {
     use clap::Parser as _;
 
     use super::*;
-    use crate::actors::kinds::all_actors;
+    use crate::actors::root::kinds::all_actors;
     use crate::cli::{Cli, Command};
 
     /// Parses flags of `run`.

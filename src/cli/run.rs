@@ -8,8 +8,8 @@ use actix_rt::ArbiterHandle;
 use clap::Args;
 use solar_core::target::TARGET;
 
-use crate::actors::app::Ports;
 use crate::actors::root::{self, Running};
+use crate::actors::shared::app::Ports;
 use crate::adapters::kubernetes::{Api, Cluster, Elector, LeaseName, forget_renewal};
 use crate::adapters::leader_only::Writes;
 use crate::adapters::leadership::Leadership;

@@ -9,8 +9,7 @@ use http::request::Parts;
 use http_server::StatusCode;
 use metrics::gauge;
 use metrics_exporter_prometheus::PrometheusHandle;
-use solar_api::conditions::rolled_out;
-use solar_api::conditions::{discovered, following, ready};
+use solar_api::conditions::{discovered, following, ready, rolled_out};
 use solar_core::condition;
 use solar_core::condition::Status;
 use solar_core::discovery::COMPONENT_DISCOVERY;
@@ -23,8 +22,8 @@ use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use super::pages::{self, Page, Protection};
-use crate::actors::app::App;
 use crate::actors::root::{Running, State};
+use crate::actors::shared::app::App;
 
 /// Time limit for the actors to answer a health check. The default timeout of a kubelet's probe is 1 s.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(800);

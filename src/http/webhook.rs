@@ -17,9 +17,9 @@ use solar_core::object::{Meta, ObjectName};
 use solar_core::table::IndexKey;
 use tokio::net::TcpListener;
 
-use crate::actors::access::{self, AccessError};
-use crate::actors::app::App;
 use crate::actors::discovery::deliver;
+use crate::actors::shared::access::{self, AccessError};
+use crate::actors::shared::app::App;
 use crate::adapters::kubernetes::{Api, ApiError, Expect, Problem};
 
 const LIMITS: Limits =

@@ -3,11 +3,11 @@
 //! A message names objects by key, and the receiver reads them from the cache. Actors of objects get their messages
 //! through [`object_actors::Actors::send`].
 
+pub mod availability;
 pub mod component_version;
 pub mod package_revision;
 pub mod profile;
 pub mod registry;
-pub mod registry_actor;
 pub mod release;
 pub mod release_binding;
 pub mod render_artifact;

@@ -12,8 +12,8 @@ use metrics_exporter_prometheus::{
 use solar_core::release::{CachedRelease, Milestone, ReleaseState};
 use solar_explain::triage::Severity;
 
-use crate::actors::kinds::{all_actors, kinds};
-use crate::actors::registry_actor;
+use crate::actors::availability;
+use crate::actors::root::kinds::{all_actors, kinds};
 use crate::actors::watch::barrier::Fallback;
 
 /// The type of a metric.
@@ -326,7 +326,7 @@ pub fn record() -> Result<PrometheusHandle, Box<dyn std::error::Error + Send + S
 /// Creates the series of the counters whose first increase matters. Prometheus sees no increase in the first sample of a series.
 fn start_counters() {
     let objects = || kinds().iter().map(|kind| kind.name);
-    for kind in all_actors().iter().map(|kind| kind.0).chain([registry_actor::KIND]) {
+    for kind in all_actors().iter().map(|kind| kind.0).chain([availability::KIND]) {
         metrics::counter!("solar_actor_restarts_total", "kind" => kind).increment(0);
     }
     for kind in objects() {

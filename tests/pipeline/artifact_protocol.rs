@@ -10,7 +10,7 @@ use object_actors::Verdict;
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation};
 use oci_registry::{Artifact, Reference};
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_controller::messages::render_artifact::{ArtifactMessage, HeldTicket};
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::coordinates::Coordinates;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, Fault, RegistryOperation};
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_core::interruption;
 use test_support::scene::{
     Traffic, failure, install_platform, install_target, is_ready, kill_and_start, object, pass, ready,

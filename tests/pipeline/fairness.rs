@@ -5,7 +5,7 @@ use std::time::Duration;
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::Fault;
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use test_support::scene::{install_platform, install_target, is_ready, object, pass};
 use test_support::{Simulation, on_paused_time, options, test_servers};
 use tokio::time::Instant;

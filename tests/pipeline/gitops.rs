@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use kube_embedded::{RequestRecord, Verb};
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::render_task::RENDER_TASK;
 use solar_core::target::TARGET;

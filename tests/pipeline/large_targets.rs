@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use oci_embedded::{Fault, RegistryOperation};
 use serde_json::json;
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;

@@ -193,7 +193,7 @@ fn a_free_render_slot_is_given_to_a_waiting_task_at_once() {
     on_paused_time(|| async {
         let (server, store) = test_support::test_servers();
         // One slot; a rejected task would ask again by itself only after half an hour.
-        let options = solar_controller::actors::app::Options {
+        let options = solar_controller::actors::shared::app::Options {
             max_concurrent_renders: 1,
             render_requeue_delay: std::time::Duration::from_secs(1_800),
             ..test_support::options()

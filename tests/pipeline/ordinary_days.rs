@@ -5,7 +5,7 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, RegistryOperation};
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_controller::cli::dev::cluster::StoredCharts;
 use test_support::scene::{
     HERE, delete_target, install_platform, install_target, is_ready, object, pass, secret,

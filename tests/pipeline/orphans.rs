@@ -7,7 +7,7 @@ use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb, WatchFault};
 use oci_embedded::{Access, Fault, RegistryOperation};
 use oci_registry::Reference;
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use test_support::scene::{
     HERE, RELEASE, Traffic, delete_target, install_platform, install_target, is_ready, kill_and_start,
     object, pass, ready, ready_checking_tags_every, tag, until_all_gone,

@@ -12,7 +12,7 @@ use oci_registry::Reference;
 use serde_json::{Value, json};
 use solar_api::RenderArtifact;
 use solar_api::names::SUSPEND_ANNOTATION;
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, kill_and_start, object, pass,
     ready, until_all_gone,

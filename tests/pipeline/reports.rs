@@ -8,7 +8,7 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Server, TokioClock, Verb};
 use oci_registry::{Artifact, Credentials, Endpoint};
 use serde_json::{Value, json};
 use solar_api::{ChartState, Health, HealthState, ReportedChart, TargetReportSpec};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_controller::agent;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::dev::clusters;

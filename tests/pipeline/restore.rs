@@ -10,7 +10,7 @@ use clap::Parser as _;
 use kube_embedded::{Server, TokioClock};
 use oci_embedded::RegistryOperation;
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_controller::cli::{Cli, Command, accept_restore};
 use test_support::scene::{
     HERE, RELEASE, install_platform, install_target, is_ready, object, pass, until_all_gone,

@@ -8,8 +8,8 @@ use std::time::Duration;
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation, RegistryStore};
 use oci_registry::{Artifact, Endpoint, Reference, RegistryClient};
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
 use solar_controller::actors::root::State;
+use solar_controller::actors::shared::app::Options;
 use solar_controller::adapters::leader_only::{LeaderOnly, Writes};
 use solar_controller::adapters::leadership::Leadership;
 use test_support::scene::{

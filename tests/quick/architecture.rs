@@ -119,7 +119,7 @@ const DESIGN: &str = "docs/start/design.md";
 fn the_design_page_names_every_actor() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let [page, kinds] =
-        [DESIGN, "src/actors/kinds.rs"].map(|file| fs::read_to_string(root.join(file)).unwrap());
+        [DESIGN, "src/actors/root/kinds.rs"].map(|file| fs::read_to_string(root.join(file)).unwrap());
     let reconcilers = kinds.split(".with::<").skip(1).map(|rest| rest.split(['<', '>']).next().unwrap());
     let missing: BTreeSet<_> = reconcilers.filter(|name| !page.contains(&format!("`{name}` in "))).collect();
     assert!(missing.is_empty(), "the table in {DESIGN} lacks {missing:?}");

@@ -9,7 +9,7 @@ use kube_embedded::{Fault as ApiFault, FaultRule, Verb};
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation};
 use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_controller::cli::dev::{clusters, examples};
 use solar_controller::cli::{Cli, Command, status, trace};
 use solar_controller::http::debug::Debug;

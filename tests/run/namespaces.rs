@@ -2,8 +2,8 @@
 
 use kube_embedded::{Fault, FaultRule, Verb};
 use serde_json::json;
-use solar_controller::actors::app::Options;
 use solar_controller::actors::root::State;
+use solar_controller::actors::shared::app::Options;
 use test_support::{Simulation, on_paused_time, options, test_servers};
 
 fn watching_two_namespaces() -> Options {

@@ -14,8 +14,8 @@ use oci_embedded::{
     Access, Behaviour, Fault as OciFault, RegistryOperation, RegistryStore, RequestInfo as OciRequestInfo,
 };
 use serde_json::{Value, json};
-use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root::{self, Running, State};
+use solar_controller::actors::shared::app::{Options, Ports};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
 use solar_controller::adapters::rng;
@@ -31,16 +31,15 @@ use crate::clusters::Clusters;
 use crate::deletions::Deletions;
 use crate::descriptors::{self, Descriptors};
 use crate::fleet::{self, OWN_HOST, SHARED_HOST, UserAction};
-use crate::invariants;
 use crate::keeping::Keeping;
 use crate::kill::{Kill, LATEST, Point, Remains};
 use crate::packages::{self, Packages};
 use crate::pages::Pages;
-use crate::person;
 use crate::rate_limit::RateLimit;
 use crate::registries::Registries;
 use crate::reports::Reporters;
 use crate::trace::{Keep, Summary, Trace};
+use crate::{invariants, person};
 
 /// The number of user actions while there are faults: for every fifth seed and those with packages, and for all others.
 const STEPS: (u32, u32) = (80, 16);

@@ -15,7 +15,7 @@ use solar_core::object::Meta;
 use super::objects::write;
 use super::ocm;
 use super::source::{Repository, because, unavailable};
-use crate::actors::app::App;
+use crate::actors::shared::app::App;
 use crate::adapters::kubernetes::Expect;
 
 /// Pushes the chart in `chunks` to `repository`. Its tag is its digest, so none is overwritten.

@@ -13,7 +13,7 @@ use solar_core::package_revision::source::Files;
 
 use super::objects::write;
 use super::source::{Repository, unavailable};
-use crate::actors::app::App;
+use crate::actors::shared::app::App;
 
 /// Fails if the registry has the number of `tag` with other files.
 pub(super) async fn refuse_renumbered(

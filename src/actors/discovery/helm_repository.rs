@@ -307,7 +307,7 @@ async fn download(
         }
         Err(error) => {
             let cause = error.kind.to_string().replace("the registry", "the server");
-            let message = crate::actors::access::with_advice(
+            let message = crate::actors::shared::access::with_advice(
                 source.app,
                 format!("{shown}: {cause}"),
                 &error,

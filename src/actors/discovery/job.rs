@@ -14,7 +14,7 @@ use super::helm_repository::HelmChart;
 use super::objects::{self, Found};
 use super::source::Repository;
 use super::{copies, ocm};
-use crate::actors::app::App;
+use crate::actors::shared::app::App;
 
 /// The versions that one job reads at once.
 const CONCURRENCY: usize = 4;

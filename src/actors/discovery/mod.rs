@@ -31,9 +31,9 @@ use solar_core::object::{Meta, ObjectName};
 use solar_core::registry::CachedRegistry;
 use tokio::sync::Semaphore;
 
-use super::app::App;
-use super::error::ReconcileError;
-use super::explain::Explain;
+use super::shared::app::App;
+use super::shared::error::ReconcileError;
+use super::shared::explain::Explain;
 use crate::adapters::kubernetes::{Expect, Namespaced, Regarding, kind_name};
 
 /// What all actors of discovery share.

@@ -23,8 +23,8 @@ use solar_core::discovery::{self, Change, Location, Outcome, Scope, Skip, names}
 use solar_core::object::ObjectName;
 
 use super::source::{Repository, unavailable};
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
 use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
 
 /// The content of a new ComponentVersion.
@@ -168,7 +168,7 @@ fn label(text: &str) -> &str {
 /// Returns the owner for the objects of `component`: its Release. The Component itself cannot go before its versions.
 pub(super) fn owners(app: &App, component: &ObjectName) -> Option<Vec<OwnerReference>> {
     let (release, uid) = app.cache.read().components.get(component)?.release.clone()?;
-    Some(vec![crate::actors::references::owned_by::<solar_api::Release>(&release, &uid)])
+    Some(vec![crate::actors::shared::references::owned_by::<solar_api::Release>(&release, &uid)])
 }
 
 /// Creates the ComponentVersion for `version` of `component`, whose tag has `digest`.

@@ -32,10 +32,10 @@ use solar_render::RenderedChart;
 use super::doubts::{refuse_emptied, refuse_renumbered};
 use super::objects::{self, Found, write};
 use super::source::{Repository, unavailable};
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
-use crate::actors::explain::Explain;
-use crate::actors::input::Work;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
+use crate::actors::shared::explain::Explain;
+use crate::actors::shared::input::Work;
 use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
 use crate::adapters::memory::{Need, Reservation};
 

@@ -10,9 +10,9 @@ use solar_api::Registry;
 use solar_core::discovery::{Skip, SkipReason};
 use solar_core::registry::CachedRegistry;
 
-use crate::actors::access;
-use crate::actors::app::App;
-use crate::actors::input::Work;
+use crate::actors::shared::access;
+use crate::actors::shared::app::App;
+use crate::actors::shared::input::Work;
 use crate::adapters::memory::{Need, Reservation};
 
 /// The most parts of a local blob.

@@ -8,19 +8,19 @@ use package_core::files::{Created, Published};
 use solar_api::names::RENDERED_CONTENT_ANNOTATION;
 use solar_api::{PackageRevision, PackageRevisionResources};
 use solar_core::event::NewEvent;
-use solar_core::package_revision::pinned;
 use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
     CachedPackageRevision, PACKAGE_REVISION, RenderedContent, content_hash, fit_conflicts, new_content,
+    pinned,
 };
 use solar_core::render_task::{Fault, JobOutcome};
 use solar_core::{condition, escape, labels, retry};
 
 use super::{Ctx, report};
-use crate::actors::error::{ReconcileError, package_job_failed};
-use crate::actors::input::Work;
-use crate::actors::package_git::{self, Download, Fetched};
+use crate::actors::package_revision::git::{self, Download, Fetched};
+use crate::actors::shared::error::{ReconcileError, package_job_failed};
+use crate::actors::shared::input::Work;
 use crate::adapters::kubernetes::{ApiError, Problem, Regarding};
 use crate::adapters::memory::{Need, Reservation};
 
@@ -52,7 +52,7 @@ pub(super) async fn make(
             if !ctx.is_background_running {
                 let (uid, fetch) = (
                     revision.meta.uid.clone(),
-                    package_git::fetch(ctx.app.clone(), ctx.key.object.clone(), git.clone()),
+                    git::fetch(ctx.app.clone(), ctx.key.object.clone(), git.clone()),
                 );
                 let resource = format!("git for {}", ctx.key.object.namespace);
                 ctx.run_in_background(&resource, async move { (uid, fetch.await) });

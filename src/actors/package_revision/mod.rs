@@ -2,7 +2,10 @@
 //!
 //! [`next`] decides. Files are written by a `PackageJob`, and revision numbers by the actor of the package.
 
+mod content;
 mod first_files;
+pub mod git;
+mod job;
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -23,22 +26,24 @@ use solar_core::object::ObjectName;
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, PackageStep,
-    RequestedContent, View, adoption, content_size, next, next_beside_porch, restored_annotation, workspace,
+    RequestedContent, View, adoption, content_size, manifest, next, next_beside_porch, pinned,
+    restored_annotation, source, workspace,
 };
-use solar_core::package_revision::{manifest, pinned, source};
 use solar_core::pending::{PendingWrite, is_overdue, settle};
 use solar_core::render_task::JobOutcome;
 use solar_core::retry;
 
-use super::app::App;
-use super::error::ReconcileError;
-use super::explain::{Explain, status_change};
-use super::failures::log_change;
-use super::package_content::ensure_content_status;
-use super::package_git::{self, Download, Fetched};
-use super::package_job::PackageJob;
-use super::pending_writes::{self, ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
-use super::unreadable;
+use self::content::ensure_content_status;
+use self::git::{Download, Fetched};
+use self::job::PackageJob;
+use super::shared::app::App;
+use super::shared::error::ReconcileError;
+use super::shared::explain::{Explain, status_change};
+use super::shared::failures::log_change;
+use super::shared::pending_writes::{
+    self, ObjectMemory, catch_up, has_caught_up, keep, observe, write_status,
+};
+use super::shared::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding, json_patch, merge_difference};
 use crate::messages::package_revision::PackageRevisionMessage;
 use crate::messages::render_pool::{Admission, PoolMessage};
@@ -101,7 +106,7 @@ impl Reconciler for PackageRevisionKind {
     type Message = PackageRevisionMessage;
     type Memory = ObjectMemory<CachedPackageRevision, Memory>;
     /// A download from git, after the uid of its PackageRevision.
-    type BackgroundResult = (Box<str>, Result<Fetched, package_git::Failure>);
+    type BackgroundResult = (Box<str>, Result<Fetched, git::Failure>);
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Ctx) -> Result<Action, ReconcileError> {

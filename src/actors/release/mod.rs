@@ -20,12 +20,12 @@ use solar_core::release::{
 use solar_core::rollout::{Decision, Handout};
 use solar_core::target::TARGET;
 
-use super::app::App;
-use super::error::{ReconcileError, or_keep};
-use super::explain::{Explain, status_change};
-use super::finalizers::remove_own;
-use super::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
-use super::unreadable;
+use super::shared::app::App;
+use super::shared::error::{ReconcileError, or_keep};
+use super::shared::explain::{Explain, status_change};
+use super::shared::finalizers::remove_own;
+use super::shared::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
+use super::shared::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::release::ReleaseMessage;
 

@@ -11,9 +11,9 @@ use solar_core::component_version::CachedComponentVersion;
 use solar_core::release::{Answers, CachedRelease, Halt, Question};
 use solar_core::rollout::{self, Sample};
 
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
-use crate::actors::references::owned_by;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
+use crate::actors::shared::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Problem};
 use crate::adapters::memory::Reservation;
 

@@ -8,10 +8,10 @@ use solar_api::{
 use solar_core::object::Meta;
 use solar_core::release::{CachedRelease, ReleaseStep};
 
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
-use crate::actors::finalizers::{ensure, protect};
-use crate::actors::references::owned_by;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
+use crate::actors::shared::finalizers::{ensure, protect};
+use crate::actors::shared::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
 
 pub(super) async fn carry_out(

@@ -12,9 +12,9 @@ use solar_core::render_binding::CachedRenderBinding;
 
 use super::memory::RenderArtifactKind;
 use super::own::{forget_binding, keep_artifact, keep_binding, keep_or_forget_artifact, known, with_view};
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
-use crate::actors::references::refer_to_registry;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
+use crate::actors::shared::references::refer_to_registry;
 use crate::adapters::kubernetes::{ApiError, Expect, Listed};
 
 /// Returns whether an artifact still needs its tag according to API reads: it is not being deleted, or has bindings.

@@ -8,7 +8,7 @@ use super::check::{tag_checked, tell_of_later_bootstrap};
 use super::cleanup::{cleaned_up, note_unanswered};
 use super::memory::{Finding, RenderArtifactKind};
 use super::own::known;
-use crate::actors::error::ReconcileError;
+use crate::actors::shared::error::ReconcileError;
 
 /// Processes the result of a background task.
 pub(super) async fn handle_result(ctx: &mut Context<RenderArtifactKind>) -> Result<(), ReconcileError> {

@@ -8,7 +8,7 @@ use solar_core::render_artifact::{self, BindDecision, BindingChange};
 use super::memory::RenderArtifactKind;
 use super::own::{keep_binding, known, with_view};
 use super::requests::{Request, mark_replaced, new_binding};
-use crate::actors::error::ReconcileError;
+use crate::actors::shared::error::ReconcileError;
 use crate::adapters::kubernetes::{ApiError, Problem};
 use crate::messages::render_artifact::ArtifactMessage;
 

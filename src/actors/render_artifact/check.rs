@@ -18,9 +18,9 @@ use solar_core::{layout, schedule, target};
 use super::credentials::{any_endpoint, endpoint};
 use super::memory::{Finding, RenderArtifactKind};
 use super::own::{known, write_status};
-use crate::actors::app::App;
-use crate::actors::error::{ReconcileError, failed_check};
-use crate::actors::{bootstrap_history, signing};
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::{ReconcileError, failed_check};
+use crate::actors::shared::{bootstrap_history, signing};
 use crate::adapters::kubernetes::Regarding;
 use crate::messages::target::TargetMessage;
 

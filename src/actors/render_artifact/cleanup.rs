@@ -21,9 +21,9 @@ use super::credentials::{any_endpoint, cleanup_fingerprint};
 use super::memory::{CLEANUP_TIMEOUT, Cleaned, Finding, RenderArtifactKind};
 use super::other_hosts;
 use super::own::{emit, event, lock, log_cleanup, with_view, write_status};
-use crate::actors::app::App;
-use crate::actors::error::{CleanupFailure, Consequence, Failed, ReconcileError, consequence};
-use crate::actors::{access, signing};
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::{CleanupFailure, Consequence, Failed, ReconcileError, consequence};
+use crate::actors::shared::{access, signing};
 use crate::adapters::kubernetes::ApiError;
 
 /// Starts an attempt to delete the tag.

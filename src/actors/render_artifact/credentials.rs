@@ -6,8 +6,8 @@ use solar_core::object::ObjectName;
 use solar_core::render_artifact::{CachedRenderArtifact, stand_ins};
 
 use super::other_hosts;
-use crate::actors::access::{self, AccessError};
-use crate::actors::app::App;
+use crate::actors::shared::access::{self, AccessError};
+use crate::actors::shared::app::App;
 
 pub(super) async fn endpoint(
     app: &App,

@@ -15,7 +15,7 @@ use solar_core::object::ObjectName;
 use solar_core::render_artifact::{ArtifactMemory, TagCheck};
 use tokio::sync::watch;
 
-use crate::actors::error::{CleanupFailure, ReconcileError};
+use crate::actors::shared::error::{CleanupFailure, ReconcileError};
 use crate::messages::render_artifact::{ArtifactMessage, OpenTicket};
 
 /// Time limit of one attempt to delete a tag.

@@ -27,20 +27,19 @@ use solar_api::names::{REGISTRY_REF_FINALIZER, RENDER_ARTIFACT_FINALIZER};
 use solar_api::{Registry, RenderArtifact, RenderArtifactStatus, Target};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
-use solar_core::condition;
 use solar_core::event::NewEvent;
-use solar_core::grant;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{
     self, ArtifactMemory, ArtifactStep, CachedRenderArtifact, RENDER_ARTIFACT, View,
 };
 use solar_core::render_binding::CachedRenderBinding;
+use solar_core::{condition, grant};
 
-use super::app::App;
-use super::error::ReconcileError;
-use super::explain::Explain;
-use super::finalizers::protect;
-use super::unreadable;
+use super::shared::app::App;
+use super::shared::error::ReconcileError;
+use super::shared::explain::Explain;
+use super::shared::finalizers::protect;
+use super::shared::unreadable;
 use super::watch::barrier::ROUND_TIMEOUT;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, add_finalizer, remove_finalizer};
 use crate::messages::render_artifact::ArtifactMessage;

@@ -7,9 +7,9 @@ use solar_core::render_artifact::{self, CachedRenderArtifact, Comparison};
 
 use super::credentials::endpoint;
 use super::own::lock;
-use crate::actors::access;
-use crate::actors::app::App;
-use crate::actors::error::CleanupFailure;
+use crate::actors::shared::access;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::CleanupFailure;
 use crate::adapters::kubernetes::Regarding;
 
 /// Returns the artifact on another host for which the tag of `artifact`, reachable at `here`, has to stay. Asks the

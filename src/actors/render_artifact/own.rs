@@ -13,9 +13,9 @@ use solar_core::render_artifact::{ArtifactMemory, CachedRenderArtifact, View};
 use solar_core::render_binding::CachedRenderBinding;
 
 use super::memory::RenderArtifactKind;
-use crate::actors::error::ReconcileError;
-use crate::actors::failures::log_change;
-use crate::actors::pending_writes;
+use crate::actors::shared::error::ReconcileError;
+use crate::actors::shared::failures::log_change;
+use crate::actors::shared::pending_writes;
 use crate::adapters::kubernetes::{Expect, Regarding};
 
 pub(super) async fn write_status(

@@ -17,15 +17,13 @@ use solar_api::{
 };
 use solar_core::actor::ActorKey;
 use solar_core::coordinates::Coordinates;
-use solar_core::labels;
-use solar_core::names;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{
     self, BindDecision, BindingChange, CachedRenderArtifact, Owner, PushDecision, UnbindDecision, Written,
 };
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
-use solar_core::retry;
 use solar_core::target::BindAnswer;
+use solar_core::{labels, names, retry};
 use tokio::sync::oneshot;
 
 use super::api::{delete_binding, read, repin};
@@ -33,8 +31,8 @@ use super::batch::{next_batch, write_together};
 use super::check;
 use super::memory::RenderArtifactKind;
 use super::own::{keep_artifact, keep_binding, known, with_view, write_status};
-use crate::actors::error::ReconcileError;
-use crate::actors::references::{controlled_by, refer_to_registry};
+use crate::actors::shared::error::ReconcileError;
+use crate::actors::shared::references::{controlled_by, refer_to_registry};
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::messages::render_artifact::{ArtifactMessage, HeldTicket, OpenTicket};
 use crate::messages::target::TargetMessage;

@@ -11,8 +11,8 @@ use solar_core::table::IndexKey;
 use super::api::{bindings_of, confirm};
 use super::memory::RenderArtifactKind;
 use super::own::{keep_artifact, with_view};
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
 use crate::actors::watch::barrier::{self, Ticket};
 use crate::adapters::kubernetes::ApiError;
 

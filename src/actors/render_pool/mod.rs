@@ -22,8 +22,8 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 pub use self::jobs::{JobState, Jobs};
-use super::app::App;
-use super::error::{Failed, consequence};
+use super::shared::app::App;
+use super::shared::error::{Failed, consequence};
 use crate::messages::render_pool::{Admission, PoolMessage, RenderJob, Rendered, StopRendering};
 
 /// Each submitter has only a few messages in flight, and tries again if the mailbox is full.

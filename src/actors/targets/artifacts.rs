@@ -9,7 +9,7 @@ use solar_core::render_binding::Replaced;
 use solar_core::target::{BindRequest, CachedTarget, RecentAction};
 
 use super::{Done, TargetKind, begin};
-use crate::actors::error::ReconcileError;
+use crate::actors::shared::error::ReconcileError;
 use crate::messages::render_artifact::ArtifactMessage;
 
 pub(super) fn bind(

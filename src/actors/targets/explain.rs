@@ -6,8 +6,8 @@ use solar_core::object::ObjectName;
 use solar_core::target::{self, TargetMemory, TargetStep};
 
 use super::TargetKind;
-use crate::actors::app::App;
-use crate::actors::explain::{Explain, status_change};
+use crate::actors::shared::app::App;
+use crate::actors::shared::explain::{Explain, status_change};
 
 impl Explain for TargetKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {

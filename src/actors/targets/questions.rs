@@ -8,8 +8,8 @@ use solar_core::hash::PayloadHash;
 use solar_core::target::{self, CachedTarget, KnownBindings, Question};
 
 use super::TargetKind;
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
 use crate::actors::watch::barrier;
 use crate::adapters::kubernetes::ApiError;
 use crate::adapters::memory::Need;

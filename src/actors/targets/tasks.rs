@@ -17,9 +17,9 @@ use solar_core::target::{
 };
 
 use super::{Done, TargetKind, begin, hurry_under_quota, questions};
-use crate::actors::app::App;
-use crate::actors::error::ReconcileError;
-use crate::actors::references::{adopt, controlled_by};
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
+use crate::actors::shared::references::{adopt, controlled_by};
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::adapters::memory::Reservation;
 use crate::adapters::{log_targets, traces};

@@ -27,8 +27,8 @@ use tokio::sync::watch::Sender;
 
 pub(crate) use self::fallback::Fallback;
 use self::fallback::{Streak, Warning};
-use crate::actors::app::App;
-use crate::actors::observed::WatchName;
+use crate::actors::shared::app::App;
+use crate::actors::shared::observed::WatchName;
 use crate::adapters::kubernetes::{Namespaced, Seen, kind_name};
 
 /// The API server sends a bookmark two seconds before a watch ends, so this is the shortest watch that gets one.

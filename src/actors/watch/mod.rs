@@ -23,7 +23,7 @@ use solar_core::triggers::Triggers;
 use tokio::time::Instant;
 
 use self::stream::Stream;
-use super::app::App;
+use super::shared::app::App;
 use crate::adapters::kubernetes::{Namespaced, kind_name, metadata_only};
 use crate::messages::root::KindSynced;
 use crate::messages::watch::WatchMessage;

@@ -12,7 +12,7 @@ use solar_core::object::ObjectName;
 use solar_core::release::RELEASE;
 use solar_core::target::CachedTarget;
 
-use crate::actors::app::App;
+use crate::actors::shared::app::App;
 use crate::cli::say;
 
 /// How often the cache is read.

@@ -16,7 +16,7 @@ use solar_fleet::Source;
 use solar_terminal::{Color, Output, Terminal};
 use tokio::time::Instant;
 
-use crate::actors::kinds;
+use crate::actors::root::kinds;
 use crate::adapters::clock::Clock;
 use crate::cli::connection::{self, ConnectArgs};
 

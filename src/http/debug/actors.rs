@@ -18,15 +18,14 @@ use solar_core::table::CachedObject;
 use tokio::time::Instant;
 
 use super::filter::{Filter, Sort};
-use super::overview;
 use super::page::{Block, Document, Mark, Value};
 use super::parts::Parts;
 use super::times::{Times, between, short};
 use super::waits::ITS_ACTOR;
-use super::{Content, VERSION, View};
-use crate::actors::app::App;
-use crate::actors::kinds::{self, ObjectKind};
+use super::{Content, VERSION, View, overview};
+use crate::actors::root::kinds::{self, ObjectKind};
 use crate::actors::root::{Running, State};
+use crate::actors::shared::app::App;
 
 /// Maximum length of an error in a row, in bytes.
 const ERROR_BYTES: usize = 1_024;

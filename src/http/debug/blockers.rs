@@ -12,7 +12,7 @@ use solar_explain::{Cause, referred};
 
 use super::parts::Parts;
 use super::waits::{Chain, Link};
-use crate::actors::kinds::ObjectKind;
+use crate::actors::root::kinds::ObjectKind;
 
 /// Something that actors wait for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -106,7 +106,7 @@ mod tests {
     use solar_core::release_binding::CachedReleaseBinding;
 
     use super::*;
-    use crate::actors::kinds::kinds;
+    use crate::actors::root::kinds::kinds;
     use crate::http::debug::parts::{HostUse, Used};
 
     fn at(second: i64) -> Timestamp {

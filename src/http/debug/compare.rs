@@ -10,8 +10,7 @@ use tokio::time::timeout;
 
 use super::page::{Mark, Value};
 use super::waits::Link;
-use crate::actors::kinds;
-use crate::actors::root::Running;
+use crate::actors::root::{Running, kinds};
 use crate::runtime::threads::in_runtime;
 
 /// Time limit for a page. The API server may hang, which is when the pages are needed most.

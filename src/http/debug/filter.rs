@@ -5,7 +5,7 @@ use std::time::Duration;
 use solar_core::actor::{ActorKey, ActorKind};
 
 use super::actors::PASSIVATED;
-use crate::actors::kinds;
+use crate::actors::root::kinds;
 
 /// Default number of rows in a response.
 const ROWS: usize = 50;

@@ -24,8 +24,7 @@ use super::rates::Rate;
 use super::times::{Times, between, short};
 use super::waits::{Chain, Link, Sources};
 use super::{Content, VERSION, View};
-use crate::actors::kinds;
-use crate::actors::root::{Running, State};
+use crate::actors::root::{Running, State, kinds};
 use crate::adapters::kubernetes::SharedCache;
 
 /// Time limit for following what Targets wait for. The page should be complete after 100 ms.

@@ -14,8 +14,8 @@ use tokio::time::Instant;
 use super::View;
 use super::page::{Document, Mark, Value};
 use super::times::{Times, between, short};
-use crate::actors::app::App;
-use crate::actors::observed::{Observed, WatchName, WatchState};
+use crate::actors::shared::app::App;
+use crate::actors::shared::observed::{Observed, WatchName, WatchState};
 use crate::adapters::bucket::BURST;
 
 /// The maximum number of running jobs that are listed.

@@ -13,15 +13,14 @@ use solar_core::target::restore_labels::RESTORE;
 
 use super::actors::{COLUMNS, Row, stage};
 use super::compare::Comparison;
-use super::overview;
 use super::page::{Document, Mark, Value, advice_lines};
 use super::parts::Parts;
 use super::times::{Times, between, short};
 use super::waits::Chain;
-use super::{Content, VERSION, View, compare};
-use crate::actors::app::App;
-use crate::actors::kinds::{self, ObjectKind};
+use super::{Content, VERSION, View, compare, overview};
 use crate::actors::root::Running;
+use crate::actors::root::kinds::{self, ObjectKind};
+use crate::actors::shared::app::App;
 
 /// The page.
 #[derive(Serialize)]

@@ -14,8 +14,8 @@ use solar_terminal::counted;
 use super::actors::hang;
 use super::parts::Parts;
 use super::times::Times;
-use crate::actors::kinds;
 use crate::actors::render_pool::JobState;
+use crate::actors::root::kinds;
 use crate::messages::render_pool::JobStep;
 
 /// The longest chain of RenderTasks that wait for each other.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use oci_registry::{Credentials, Endpoint};
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_core::discovery::Hint;
 use solar_core::object::ObjectName;
 use test_support::components::Publisher;

@@ -9,7 +9,7 @@ use kube_embedded::{FaultPlan, Server, TokioClock};
 use oci_embedded::{Access, Behaviour, RegistryStore};
 use serde_json::{Value, json};
 use solar_api::TargetReport;
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use solar_controller::cli::dev::cluster::StoredCharts;
 use test_support::Simulation;
 use test_support::scene::{install_platform, pass};

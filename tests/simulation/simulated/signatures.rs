@@ -7,7 +7,7 @@ use std::time::Duration;
 use oci_embedded::Fault;
 use oci_registry::Digest;
 use serde_json::json;
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use test_support::scene::{delete_target, install_platform, install_target, is_ready, pass};
 use test_support::signing::{certificates, index_tag, signers, signing_secret, signs};
 use test_support::{Simulation, on_paused_time};

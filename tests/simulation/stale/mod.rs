@@ -14,8 +14,8 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Server, TokioClock, Verb, Watch
 use object_actors::Spawner;
 use oci_embedded::{Access, Behaviour, RegistryStore};
 use serde_json::{Value, json};
-use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root;
+use solar_controller::actors::shared::app::{Options, Ports};
 use tempfile::TempDir;
 
 use self::address::Address;

@@ -8,8 +8,8 @@ use std::time::Duration;
 use flux_model::Workload;
 use kube_embedded::{FaultPlan, Server, TokioClock};
 use oci_embedded::{Access, Behaviour, Fault, RegistryStore};
-use solar_controller::actors::app::Options;
 use solar_controller::actors::root::Running;
+use solar_controller::actors::shared::app::Options;
 use test_support::Simulation;
 use test_support::scene::pass;
 

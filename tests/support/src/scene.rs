@@ -8,7 +8,7 @@ use kube_embedded::{Fault as ApiFault, FaultPlan, RequestInfo as ApiRequest};
 use oci_embedded::{Access, Fault, RequestInfo};
 use oci_registry::Reference;
 use serde_json::{Value, json};
-use solar_controller::actors::app::Options;
+use solar_controller::actors::shared::app::Options;
 use tokio::time::Instant;
 
 pub use crate::object;

@@ -5,8 +5,8 @@ use solar_api::{PackageRevisionResources, RenderStatus};
 use solar_core::object::{Meta, ObjectName};
 use solar_core::package_revision::CachedPackageContent;
 
-use super::app::App;
-use super::error::ReconcileError;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::ReconcileError;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 
 /// Reports that exactly the files `content` are rendered, or failed because of `cause`. Returns `None` if the status

@@ -8,9 +8,9 @@ use solar_core::component_version::CachedComponentVersion;
 use solar_core::component_version::availability::{Checked, Finding, Subject, subject};
 use solar_core::object::ObjectName;
 
-use super::access;
-use super::app::App;
-use super::error::{Consequence, Failed, consequence};
+use crate::actors::shared::access;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::{Consequence, Failed, consequence};
 
 /// Time limit of a whole check, including credentials, authentication challenges and redirects.
 const TIMEOUT: Duration = Duration::from_secs(10);

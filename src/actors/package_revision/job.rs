@@ -22,10 +22,10 @@ use solar_core::render_task::{Fault, JobOutcome, Origin};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::app::App;
-use super::error::package_job_failed;
-use super::input::Work;
-use super::package_content::write_content_status;
+use super::content::write_content_status;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::package_job_failed;
+use crate::actors::shared::input::Work;
 use crate::adapters::kubernetes::{ApiError, Problem, json_patch, persistently};
 use crate::adapters::log_targets;
 use crate::adapters::memory::{Need, Reservation};

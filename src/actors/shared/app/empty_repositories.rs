@@ -12,7 +12,7 @@ const FRESH: Duration = Duration::from_secs(5);
 /// Far more repositories than Targets begin within that time.
 const REMEMBERED: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
 
-pub(super) struct EmptyRepositories(Mutex<LruCache<String, Moment>>);
+pub(in crate::actors) struct EmptyRepositories(Mutex<LruCache<String, Moment>>);
 
 impl Default for EmptyRepositories {
     fn default() -> Self {

@@ -102,7 +102,7 @@ async fn charts_of(
 }
 
 /// Returns whether the bootstrap chart at `tag` has a signature of `target`, or needs none. `None` if that cannot be read.
-pub(super) async fn is_trusted(
+pub(in crate::actors) async fn is_trusted(
     app: &App,
     endpoint: &Endpoint,
     target: &CachedTarget,

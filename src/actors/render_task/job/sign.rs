@@ -16,8 +16,8 @@ use solar_render::TargetKeys;
 use tokio::sync::oneshot;
 
 use super::push::{BUSY, Push};
-use crate::actors::error::JobEnd;
-use crate::actors::signing;
+use crate::actors::shared::error::JobEnd;
+use crate::actors::shared::signing;
 use crate::adapters::kubernetes::Regarding;
 use crate::adapters::log_targets;
 use crate::messages::render_artifact::ArtifactMessage;

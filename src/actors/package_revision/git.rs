@@ -11,9 +11,9 @@ use solar_core::object::ObjectName;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::status::PackageProgress;
 
-use super::access::{self, AccessError};
-use super::app::App;
-use super::input::Work;
+use crate::actors::shared::access::{self, AccessError};
+use crate::actors::shared::app::App;
+use crate::actors::shared::input::Work;
 use crate::adapters::git::Downloader;
 use crate::adapters::memory::{Need, Reservation};
 

@@ -1,5 +1,6 @@
 //! The state that all actors share: options, ports, the cache, and the addresses of other actors.
 
+mod empty_repositories;
 mod options;
 mod ports;
 
@@ -24,23 +25,23 @@ use tokio::time::Instant;
 pub use self::options::Options;
 pub use self::ports::Ports;
 use super::observed::Observed;
-use super::render_pool::Jobs;
-use super::watch::barrier::Barriers;
+use crate::actors::render_pool::Jobs;
+use crate::actors::watch::barrier::Barriers;
 use crate::adapters::clock::Clock;
 use crate::adapters::cpu::Cpu;
 use crate::adapters::kubernetes::{Api, EventSink, Payloads, SecretReads, SharedCache};
 use crate::adapters::memory::Budget;
 use crate::adapters::{log_targets, rng, traces};
-use crate::messages::registry_actor::CheckManifest;
+use crate::messages::availability::CheckManifest;
 use crate::messages::render_pool::PoolMessage;
 use crate::messages::root::CriticalPartDied;
 
 /// How often an actor checks whether the Targets are listed.
-pub(super) const UNTIL_LISTED: Duration = Duration::from_secs(1);
+pub(in crate::actors) const UNTIL_LISTED: Duration = Duration::from_secs(1);
 
 /// The finalizers that are being added, by uid and finalizer. Hundreds of referrers may need the same one at the same
 /// time. The first one adds it, and the others wait for the result: whether it succeeded.
-pub(super) type Additions = DashMap<(Box<str>, &'static str), Arc<Mutex<Option<bool>>>>;
+pub(in crate::actors) type Additions = DashMap<(Box<str>, &'static str), Arc<Mutex<Option<bool>>>>;
 
 /// The state that all actors share.
 pub struct App {
@@ -51,13 +52,13 @@ pub struct App {
     /// The OCI registries, for repositories that the controller pushes to.
     pub registry: RegistryClient,
     /// Like `registry`, for background tasks that can wait while a host pauses after a 429.
-    pub(super) patient_registry: RegistryClient,
+    pub(in crate::actors) patient_registry: RegistryClient,
     /// The OCI registries, for component descriptors. It only asks for the permission to pull, and never retries.
     pub descriptors: RegistryClient,
     /// The clock.
     pub clock: Clock,
     /// When the process started, which tells it apart from earlier ones.
-    pub(super) created: jiff::Timestamp,
+    pub(in crate::actors) created: jiff::Timestamp,
     /// The thread pool for CPU-bound work.
     pub cpu: Cpu,
     /// The memory for foreign input.
@@ -65,29 +66,29 @@ pub struct App {
     /// Runs package functions that are not built in.
     pub functions: Option<Arc<dyn FunctionRunner>>,
     /// Downloads packages; `None` if no host is allowed.
-    pub(super) git: Option<git_folder::Client>,
+    pub(in crate::actors) git: Option<git_folder::Client>,
     /// Starts and tracks tasks.
     pub spawner: Spawner,
     /// The objects that the watches have shown.
     pub cache: SharedCache,
     /// Proves that the cache is current.
-    pub(super) barriers: Barriers,
+    pub(in crate::actors) barriers: Barriers,
     /// Fetches whole objects on demand.
     pub payloads: Payloads,
     /// Writes Kubernetes events.
     pub events: EventSink,
     /// The finalizers that are being added.
-    pub(super) additions: Additions,
+    pub(in crate::actors) additions: Additions,
     /// The latest reads of Secrets.
-    pub(super) secret_reads: SecretReads,
+    pub(in crate::actors) secret_reads: SecretReads,
     /// The last Secret of each Registry.
-    pub(super) last_secrets: std::sync::Mutex<LastSecrets>,
+    pub(in crate::actors) last_secrets: std::sync::Mutex<LastSecrets>,
     /// The results of comparisons with earlier hostnames of Registries.
-    pub(super) former_hosts: std::sync::Mutex<FormerHosts>,
+    pub(in crate::actors) former_hosts: std::sync::Mutex<FormerHosts>,
     /// The bootstrap repositories of new Targets.
-    pub(super) empty_repositories: super::empty_repositories::EmptyRepositories,
+    pub(in crate::actors) empty_repositories: self::empty_repositories::EmptyRepositories,
     /// What the actors of discovery share.
-    pub(super) discovery: super::discovery::Shared,
+    pub(in crate::actors) discovery: crate::actors::discovery::Shared,
     /// The actors of all objects.
     pub actors: Actors<Self>,
     /// The table of the render pool.
@@ -95,19 +96,19 @@ pub struct App {
     /// The state of the registry actor, the watches and the leader election.
     pub observed: Observed,
     /// The leadership of this process. Empty while it is on standby.
-    pub(super) leadership: OnceLock<LeadershipTimes>,
+    pub(in crate::actors) leadership: OnceLock<LeadershipTimes>,
     /// Why this process cannot take the Lease, and since when. `None` while it can read the Lease.
     pub shut_out: watch::Sender<Option<(String, Instant)>>,
     /// Whether Porch's API server has the files of packages. Set before any PackageRevision is reconciled.
-    pub(super) has_porch: AtomicBool,
+    pub(in crate::actors) has_porch: AtomicBool,
     /// Whether `dev` is starting its examples. They are so few that a Release need not collect their deliveries for long.
     pub starts_examples: AtomicBool,
     /// Set once at start, before any object is reconciled.
-    pub(super) parts: OnceLock<Parts>,
+    pub(in crate::actors) parts: OnceLock<Parts>,
 }
 
 /// The actors that exist only once.
-pub(super) struct Parts {
+pub(in crate::actors) struct Parts {
     pub pool: Recipient<PoolMessage>,
     pub descriptor_checker: Recipient<CheckManifest>,
     pub root: Recipient<CriticalPartDied>,
@@ -222,8 +223,8 @@ impl App {
             secret_reads: SecretReads::default(),
             last_secrets: std::sync::Mutex::default(),
             former_hosts: std::sync::Mutex::default(),
-            empty_repositories: super::empty_repositories::EmptyRepositories::default(),
-            discovery: super::discovery::Shared::default(),
+            empty_repositories: self::empty_repositories::EmptyRepositories::default(),
+            discovery: crate::actors::discovery::Shared::default(),
             jobs: std::sync::Mutex::default(),
             observed: Observed::default(),
             barriers: Barriers::default(),
@@ -267,17 +268,17 @@ impl App {
     }
 
     /// Sends a message to the render pool. Returns whether it was delivered; if not, try again later.
-    pub(super) fn tell_pool(&self, message: PoolMessage) -> bool {
+    pub(in crate::actors) fn tell_pool(&self, message: PoolMessage) -> bool {
         self.parts.get().is_some_and(|parts| parts.pool.try_send(message).is_ok())
     }
 
     /// Requests a check from the registry actor. If the request is lost, the ComponentVersion's actor repeats it.
-    pub(super) fn ask_for_check(&self, question: CheckManifest) {
+    pub(in crate::actors) fn ask_for_check(&self, question: CheckManifest) {
         let _ = self.parts.get().map(|parts| parts.descriptor_checker.try_send(question));
     }
 
     /// Reports to the root that a part that every object depends on has died.
-    pub(super) fn report_death(&self, part: &str, reason: String) {
+    pub(in crate::actors) fn report_death(&self, part: &str, reason: String) {
         tracing::error!(target: log_targets::APP, part, reason, "a critical part died");
         if let Some(parts) = self.parts.get()
             && parts.root.try_send(CriticalPartDied { part: part.to_owned(), reason }).is_err()

@@ -1,6 +1,8 @@
 //! The root actor: starts everything in order, supervises the watches, the render pool and the registry actor, and
 //! shuts everything down in order.
 
+pub mod kinds;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +17,12 @@ use tokio::runtime::Handle;
 use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
-use super::app::{App, LeadershipTimes, Options, Parts, Ports};
-use super::kinds::{chosen_actors, kinds, waits_for};
-use super::registry_actor::{self, RegistryActor};
+use self::kinds::{chosen_actors, kinds, waits_for};
+use super::availability::{self, RegistryActor};
 use super::render_pool::{self, RenderPool};
+use super::shared::app::{App, LeadershipTimes, Options, Parts, Ports};
 use crate::adapters::kubernetes::{EventSink, deliver};
-use crate::messages::registry_actor::StopChecking;
+use crate::messages::availability::StopChecking;
 use crate::messages::render_pool::StopRendering;
 pub use crate::messages::root::State;
 use crate::messages::root::{Begin, CriticalPartDied, GetState, KindSynced, Lead, ShutDown};
@@ -139,7 +141,7 @@ pub fn start(options: Options, ports: Ports, arbiters: Vec<ArbiterHandle>, insta
     });
     let registry_actor = RegistryActor::new(app.clone());
     let registry_actor = Supervisor::start_in_arbiter(&home, move |ctx| {
-        ctx.set_mailbox_capacity(registry_actor::MAILBOX);
+        ctx.set_mailbox_capacity(availability::MAILBOX);
         registry_actor
     });
     let events = deliver(queue, app.api.clone(), app.clock, Arc::from(instance));

@@ -21,8 +21,8 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use super::{ChartJob, ReadyChart};
-use crate::actors::error::JobEnd;
-use crate::actors::{access, signing};
+use crate::actors::shared::error::JobEnd;
+use crate::actors::shared::{access, signing};
 use crate::adapters::traces::TRACES_ONLY;
 use crate::messages::registry::CredentialsUsed;
 use crate::messages::render_artifact::ArtifactMessage;

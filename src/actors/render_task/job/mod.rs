@@ -28,9 +28,9 @@ use tracing::field::Empty;
 use tracing::{Instrument as _, Span};
 
 use self::push::Push;
-use super::app::App;
-use super::error::JobEnd;
-use super::input::Work;
+use crate::actors::shared::app::App;
+use crate::actors::shared::error::JobEnd;
+use crate::actors::shared::input::Work;
 use crate::adapters::kubernetes::{ApiError, Problem, Regarding, persistently};
 use crate::adapters::memory::{Need, Reservation};
 use crate::adapters::traces::{self, TRACES_ONLY};

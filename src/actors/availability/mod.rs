@@ -6,6 +6,8 @@
 //! cache when the check starts. An edited version thus keeps its place, and a deleted one is skipped without using a
 //! token.
 
+mod check;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,12 +24,12 @@ use solar_core::retry::FORGIVEN_AFTER;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
-use super::app::App;
-use super::availability_check::{CheckEnd, Refused, check, wanted};
+use self::check::{CheckEnd, Refused, check, wanted};
+use super::shared::app::App;
 use crate::adapters::bucket::{PACE, TokenBucket};
 use crate::adapters::log_targets;
+use crate::messages::availability::{CheckManifest, StopChecking};
 use crate::messages::component_version::ComponentVersionMessage;
-use crate::messages::registry_actor::{CheckManifest, StopChecking};
 
 /// Maximum number of concurrent checks. Like the rate, it is fixed.
 pub const RUNNERS: usize = 4;

@@ -1,5 +1,7 @@
 //! The actor of a RenderTask: submits its chart to the render pool, and writes the outcome to the status.
 
+mod job;
+
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -7,23 +9,21 @@ use object_actors::{Action, Context, Reconciler};
 use solar_api::{RenderTask, Target};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
-use solar_core::condition;
-use solar_core::credential;
 use solar_core::event::NewEvent;
 use solar_core::object::ObjectName;
 use solar_core::pending::PendingWrite;
 use solar_core::render_task::{
     self, CachedRenderTask, JobOutcome, RENDER_TASK, TaskMemory, TaskStep, TaskView, is_owned_by_target,
 };
+use solar_core::{condition, credential};
 
-use super::access;
-use super::app::App;
-use super::chart_job::ChartJob;
-use super::error::ReconcileError;
-use super::explain::{Explain, status_change};
-use super::failures::log_change;
-use super::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, write_status};
-use super::unreadable;
+use self::job::ChartJob;
+use super::shared::app::App;
+use super::shared::error::ReconcileError;
+use super::shared::explain::{Explain, status_change};
+use super::shared::failures::log_change;
+use super::shared::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, write_status};
+use super::shared::{access, unreadable};
 use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::render_pool::{Admission, PoolMessage};
 use crate::messages::render_task::RenderTaskMessage;

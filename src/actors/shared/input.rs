@@ -12,7 +12,7 @@ use crate::adapters::memory::{Need, Reservation};
 
 /// A piece of work for an object.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Work<'a> {
+pub(in crate::actors) struct Work<'a> {
     /// The object, which gets the note.
     pub object: &'a ObjectName,
     /// The sort of the work. The sorts in a namespace take turns.
