@@ -88,7 +88,7 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
         Elector::new(client, name, identity, args.election.times(), clock, lead.clone())
     });
     let running = root::start(options, ports.leader_only(&lead, writes.clone()), arbiters, &instance());
-    let mut serving = endpoints.serve(&spawner, &running);
+    let mut serving = endpoints.serve(&spawner, &running, crate::http::debug::serve_port);
     let mut election = Election::begin(elected, &running, &spawner);
     let ended = attend(&running, &mut serving, &mut election, &mut signals).await;
     let _impatience = spawner.spawn("second signal", signals.exit_at_next());

@@ -9,7 +9,6 @@ use tokio::net::TcpListener;
 
 use super::address::{ListenAddress, listen};
 use super::authorization::AccessReviewer;
-use super::debug::{self, serve_debug};
 use super::health::{keep_small, serve_health, serve_metrics};
 use super::pages::Protection;
 use super::tls::{Certificate, CertificateFiles};
@@ -98,8 +97,14 @@ impl Endpoints {
         )
     }
 
-    /// Serves the ports until the returned value is dropped.
-    pub fn serve(self, spawner: &Spawner, running: &Running) -> Serving {
+    /// Serves the ports until the returned value is dropped. `serve_debug` answers on the port for the debug pages, and also gets the
+    /// recorded metrics and the flags.
+    pub fn serve<F: Future<Output = ()> + Send + 'static>(
+        self,
+        spawner: &Spawner,
+        running: &Running,
+        serve_debug: impl FnOnce(TcpListener, Protection, Running, Option<PrometheusHandle>, Arc<str>) -> F,
+    ) -> Serving {
         let mut tasks = Vec::new();
         if let Some(listener) = self.health {
             tasks.push(spawner.spawn("health", serve_health(listener, running.clone())));
@@ -120,9 +125,9 @@ impl Endpoints {
             tasks.push(spawner.spawn("metrics", served));
         }
         if let Some(listener) = self.debug {
-            let debug = debug::Debug { running: running.clone(), metrics: self.recorded, flags: self.flags };
             let protection = if self.is_debug_remote { protection } else { Protection::default() };
-            tasks.push(spawner.spawn("debug", serve_debug(listener, protection, debug)));
+            let served = serve_debug(listener, protection, running.clone(), self.recorded, self.flags);
+            tasks.push(spawner.spawn("debug", served));
         }
         Serving { tasks }
     }

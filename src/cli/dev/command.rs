@@ -214,7 +214,7 @@ impl Stack {
             }
         });
         let running = root::start(args.controller.options(), ports?, arbiters, "dev");
-        let serving = endpoints.serve(&spawner, &running);
+        let serving = endpoints.serve(&spawner, &running, crate::http::debug::serve_port);
         let clusters =
             clusters::simulate(server.client_for("clusters", "default"), store.clone(), running.app.clock);
         let clusters = spawner.spawn("simulated clusters", clusters);

@@ -96,6 +96,17 @@ trait Content: Serialize {
     }
 }
 
+/// Like [`serve_debug`], in the form that [`Endpoints`](crate::http::endpoints::Endpoints) calls.
+pub async fn serve_port(
+    listener: TcpListener,
+    protection: Protection,
+    running: Running,
+    metrics: Option<PrometheusHandle>,
+    flags: Arc<str>,
+) {
+    serve_debug(listener, protection, Debug { running, metrics, flags }).await;
+}
+
 /// Serves the debug pages forever, to clients that `protection` allows. They have a thread of their own, because actors
 /// that hang can block all others.
 pub async fn serve_debug(listener: TcpListener, protection: Protection, debug: Debug) {
