@@ -29,7 +29,7 @@ use solar_controller::actors::shared::app::{App, Options, Ports};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
 use solar_controller::adapters::kubernetes::{Api, SharedCache, bounded};
-use solar_controller::http::debug::{Debug, serve_debug};
+use solar_controller::debug::{Debug, serve_debug};
 use solar_controller::runtime::threads;
 use solar_core::actor::ActorKey;
 use solar_core::component::CachedComponent;

@@ -11,6 +11,7 @@ pub mod actors;
 pub mod adapters;
 pub mod agent;
 pub mod cli;
+pub mod debug;
 pub mod http;
 pub mod manual;
 pub mod messages;

@@ -9,7 +9,7 @@ mod supervision;
 #[path = ""]
 mod simulated {
     mod availability;
-    pub mod pipeline;
+    pub mod stories;
 }
 
 #[cfg(feature = "all-tests")]
@@ -23,7 +23,7 @@ mod system {
 
 #[cfg(feature = "all-tests")]
 use {
-    simulated::pipeline,
+    simulated::stories,
     system::{cli, consumers, run, servers},
 };
 

@@ -1,86 +1,56 @@
-//! The command line: one module for each command, and what they share.
+//! The command line: one module for each command, in groups by what they are for.
 
-pub mod accept_content;
-pub mod accept_restore;
-pub mod activity;
-pub mod agent;
-pub mod apply;
-pub mod bootstrap;
-pub mod build;
-mod build_push;
-pub mod completions;
-pub mod confirm_removal;
-pub mod connect;
-pub mod connection;
-pub mod convert;
-pub mod crds;
-pub mod debug;
+pub mod args;
+pub mod clusters;
+pub mod controller;
+pub mod deliver;
 #[cfg(feature = "dev")]
 pub mod dev;
-pub mod docs;
-pub mod doctor;
-pub mod election;
-pub mod export;
-pub mod flags;
-pub mod function_runner;
 mod help;
-pub mod import;
+pub mod inspect;
+pub mod manual;
 pub mod package;
-mod package_get;
-pub mod package_sync;
-pub mod plan;
-pub mod reference;
-mod registries;
-pub mod render;
-pub mod report;
-pub mod rollout;
-pub mod run;
-pub mod status;
-pub mod suspend;
-pub mod trace;
-mod trust;
-pub mod ui;
-pub mod wait;
+pub mod steer;
 
 use std::fmt::Display;
 use std::process::ExitCode;
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
-use solar_terminal::program::{PROGRAM, as_typed, is_called, program_name};
-use solar_terminal::{say, warn};
+use solar_terminal::program::program_name;
+use solar_terminal::warn;
 
-use self::accept_content::AcceptContentArgs;
-use self::accept_restore::AcceptRestoreArgs;
-use self::activity::ActivityArgs;
-use self::agent::AgentArgs;
-use self::agent::account::AccountArgs;
-use self::agent::release::AgentReleaseArgs;
-use self::apply::ApplyArgs;
-use self::bootstrap::BootstrapArgs;
-use self::build::BuildArgs;
-use self::completions::CompletionsArgs;
-use self::confirm_removal::ConfirmRemovalArgs;
-use self::connect::ConnectClusterArgs;
-use self::convert::ConvertArgs;
-use self::crds::CrdsArgs;
-use self::debug::DebugArgs;
-use self::docs::DocsArgs;
-use self::doctor::DoctorArgs;
-use self::export::ExportArgs;
-use self::import::ImportArgs;
+use self::clusters::agent::AgentArgs;
+use self::clusters::agent::account::AccountArgs;
+use self::clusters::agent::release::AgentReleaseArgs;
+use self::clusters::bootstrap::BootstrapArgs;
+use self::clusters::connect::ConnectClusterArgs;
+use self::clusters::export::ExportArgs;
+use self::clusters::import::ImportArgs;
+use self::clusters::report::ReportArgs;
+use self::controller::crds::CrdsArgs;
+use self::controller::render::RenderArgs;
+use self::controller::run::RunArgs;
+use self::deliver::apply::ApplyArgs;
+use self::deliver::build::BuildArgs;
+use self::deliver::convert::ConvertArgs;
+use self::deliver::plan::PlanArgs;
+use self::deliver::wait::WaitArgs;
+use self::inspect::activity::ActivityArgs;
+use self::inspect::debug::DebugArgs;
+use self::inspect::doctor::DoctorArgs;
+use self::inspect::status::StatusArgs;
+use self::inspect::trace::TraceArgs;
+use self::inspect::ui::UiArgs;
+use self::manual::completions::CompletionsArgs;
+use self::manual::docs::DocsArgs;
+use self::manual::reference::ReferenceArgs;
 use self::package::PackageCommand;
-use self::plan::PlanArgs;
-use self::reference::ReferenceArgs;
-use self::render::RenderArgs;
-use self::report::ReportArgs;
-use self::rollout::RolloutCommand;
-use self::run::RunArgs;
-use self::status::StatusArgs;
-use self::suspend::{Order, SuspendArgs, TargetsArgs};
-use self::trace::TraceArgs;
-use self::ui::UiArgs;
-use self::wait::WaitArgs;
+use self::steer::accept_content::AcceptContentArgs;
+use self::steer::accept_restore::AcceptRestoreArgs;
+use self::steer::confirm_removal::ConfirmRemovalArgs;
+use self::steer::rollout::RolloutCommand;
+use self::steer::suspend::{Order, SuspendArgs, TargetsArgs};
 
 /// Renders bound releases into Helm charts in an OCI registry.
 #[derive(Debug, Parser)]
@@ -185,7 +155,7 @@ fn with_variable(flag: Arg) -> Arg {
 ///
 /// `--version` names the `commit` from which the program was built.
 pub fn parse(commit: Option<&str>) -> Cli {
-    completions::answer();
+    manual::completions::answer();
     let name = program_name();
     let version: &'static str = help::version(env!("CARGO_PKG_VERSION"), commit).leak();
     let matches = help::grouped(Cli::command()).bin_name(name).version(version).get_matches();
@@ -209,49 +179,55 @@ pub fn run(cli: Cli) -> ExitCode {
         }
         Command::Run(args) => {
             let flags = args.controller.check().and_then(|()| args.election.check());
-            return checked(flags, || run::run(*args));
+            return checked(flags, || controller::run::run(*args));
         }
-        Command::Debug(args) => return checked(args.check(), || debug::run(&args)),
-        Command::Status(args) => return status::run(&args).unwrap_or_else(|why| finished(Err(why))),
-        Command::Activity(args) => activity::run(&args),
-        Command::Doctor(args) => return doctor::run(&args).unwrap_or_else(|why| finished(Err(why))),
-        Command::Trace(args) => return checked(args.reference().map(drop), || trace::run(&args)),
-        Command::Ui(args) => return checked(args.check(), || ui::run(&args)),
-        Command::Build(args) => return build::run(&args),
-        Command::Plan(args) => return plan::run(&args),
-        Command::Apply(args) => return apply::run(&args),
-        Command::Wait(args) => return wait::run(&args),
-        Command::Rollout(command) => return rollout::run(&command),
-        Command::Suspend(args) => suspend::run(&args.targets, Order::Suspend(args.reason.as_deref())),
-        Command::Resume(args) => suspend::run(&args, Order::Resume),
-        Command::ConfirmRemoval(args) => return checked(args.check(), || confirm_removal::run(&args)),
+        Command::Debug(args) => return checked(args.check(), || inspect::debug::run(&args)),
+        Command::Status(args) => return inspect::status::run(&args).unwrap_or_else(|why| finished(Err(why))),
+        Command::Activity(args) => inspect::activity::run(&args),
+        Command::Doctor(args) => return inspect::doctor::run(&args).unwrap_or_else(|why| finished(Err(why))),
+        Command::Trace(args) => return checked(args.reference().map(drop), || inspect::trace::run(&args)),
+        Command::Ui(args) => return checked(args.check(), || inspect::ui::run(&args)),
+        Command::Build(args) => return deliver::build::run(&args),
+        Command::Plan(args) => return deliver::plan::run(&args),
+        Command::Apply(args) => return deliver::apply::run(&args),
+        Command::Wait(args) => return deliver::wait::run(&args),
+        Command::Rollout(command) => return steer::rollout::run(&command),
+        Command::Suspend(args) => steer::suspend::run(&args.targets, Order::Suspend(args.reason.as_deref())),
+        Command::Resume(args) => steer::suspend::run(&args, Order::Resume),
+        Command::ConfirmRemoval(args) => return checked(args.check(), || steer::confirm_removal::run(&args)),
         Command::AcceptContent(args) => {
-            return checked(args.release.name("default").map(drop), || accept_content::run(&args));
+            return checked(args.release.name("default").map(drop), || steer::accept_content::run(&args));
         }
         Command::AcceptRestore(args) => {
-            return checked(args.names("default").map(drop), || accept_restore::run(&args));
+            return checked(args.names("default").map(drop), || steer::accept_restore::run(&args));
         }
         Command::Connect(args) => {
-            return checked(args.target.reference().map(drop), || connect::run(&args));
+            return checked(args.target.reference().map(drop), || clusters::connect::run(&args));
         }
-        Command::Convert(args) => convert::run(&args),
+        Command::Convert(args) => deliver::convert::run(&args),
         Command::Bootstrap(args) => {
-            return checked(args.target.reference().map(drop), || bootstrap::run(&args));
+            return checked(args.target.reference().map(drop), || clusters::bootstrap::run(&args));
         }
         Command::AgentAccount(args) => {
-            return checked(args.target.reference().map(drop), || agent::account::run(&args));
+            return checked(args.target.reference().map(drop), || clusters::agent::account::run(&args));
         }
-        Command::AgentRelease(args) => agent::release::run(&args),
-        Command::Agent(args) => return checked(args.target.full_name().map(drop), || agent::run(&args)),
-        Command::Report(args) => return checked(args.target.full_name().map(drop), || report::run(&args)),
-        Command::Export(args) => return checked(args.target.reference().map(drop), || export::run(&args)),
-        Command::Import(args) => return checked(args.site().map(drop), || import::run(&args)),
-        Command::Render(args) => render::run(&args),
+        Command::AgentRelease(args) => clusters::agent::release::run(&args),
+        Command::Agent(args) => {
+            return checked(args.target.full_name().map(drop), || clusters::agent::run(&args));
+        }
+        Command::Report(args) => {
+            return checked(args.target.full_name().map(drop), || clusters::report::run(&args));
+        }
+        Command::Export(args) => {
+            return checked(args.target.reference().map(drop), || clusters::export::run(&args));
+        }
+        Command::Import(args) => return checked(args.site().map(drop), || clusters::import::run(&args)),
+        Command::Render(args) => controller::render::run(&args),
         Command::Package(command) => package::run(command),
-        Command::Crds(args) => crds::run(&args),
-        Command::Docs(args) => docs::run(&args),
-        Command::Completions(args) => completions::run(&args),
-        Command::Reference(args) => reference::run(&args),
+        Command::Crds(args) => controller::crds::run(&args),
+        Command::Docs(args) => manual::docs::run(&args),
+        Command::Completions(args) => manual::completions::run(&args),
+        Command::Reference(args) => manual::reference::run(&args),
     };
     finished(done)
 }

@@ -2,7 +2,6 @@
 
 pub mod address;
 pub mod authorization;
-pub mod debug;
 pub mod endpoints;
 pub mod health;
 pub(crate) mod pages;

@@ -19,7 +19,7 @@ use solar_controller::actors::root::{self, Running, kinds};
 use solar_controller::actors::shared::app::{App, Options, Ports};
 use solar_controller::adapters::kubernetes::{Api, Elector, LeaseName, bounded};
 use solar_controller::adapters::leadership::Leadership;
-use solar_controller::http::debug::{Debug, serve_debug};
+use solar_controller::debug::{Debug, serve_debug};
 use solar_controller::runtime::election::Election;
 use solar_controller::runtime::threads;
 use solar_core::actor::ActorKey;

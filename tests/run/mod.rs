@@ -18,7 +18,7 @@ mod secrets;
 #[cfg(feature = "otlp")]
 mod traces;
 
-use solar_controller::cli::reference;
+use solar_controller::cli::manual::reference;
 
 #[test]
 fn the_generated_reference_pages_are_up_to_date() {

@@ -2,7 +2,9 @@
 
 use clap::Parser as _;
 use serde_json::{Value, json};
-use solar_controller::cli::{Cli, Command, accept_content, accept_restore, confirm_removal, plan, rollout};
+use solar_controller::cli::deliver::plan;
+use solar_controller::cli::steer::{accept_content, accept_restore, confirm_removal, rollout};
+use solar_controller::cli::{Cli, Command};
 use test_support::Simulation;
 
 /// Runs `confirm-removal`. Returns whether it has succeeded.

@@ -13,7 +13,7 @@ use kube_embedded::Server;
 use oci_embedded::{Access, Behaviour, RegistryStore};
 use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::object::ObjectName;
-use solar_terminal::{duration, shell_word};
+use solar_terminal::{duration, say, shell_word};
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
@@ -26,14 +26,15 @@ use crate::actors::shared::app::{App, Ports};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Api, bounded};
 use crate::adapters::rng;
-use crate::cli::election::ElectionArgs;
-use crate::cli::flags::ControllerArgs;
-use crate::cli::{program_name, say, ui};
+use crate::cli::controller::election::ElectionArgs;
+use crate::cli::controller::flags::ControllerArgs;
+use crate::cli::inspect::ui;
 use crate::http::address::{ListenAddress, listen};
 use crate::http::endpoints::{Endpoints, Serving};
 use crate::runtime::signals::Signals;
 use crate::runtime::{Failure, threads};
 use object_actors::{Died, Spawner, TaskHandle};
+use solar_terminal::program::program_name;
 
 /// Flags of `dev`.
 #[derive(Clone, Debug, Args)]
@@ -214,7 +215,7 @@ impl Stack {
             }
         });
         let running = root::start(args.controller.options(), ports?, arbiters, "dev");
-        let serving = endpoints.serve(&spawner, &running, crate::http::debug::serve_port);
+        let serving = endpoints.serve(&spawner, &running, crate::debug::serve_port);
         let clusters =
             clusters::simulate(server.client_for("clusters", "default"), store.clone(), running.app.clock);
         let clusters = spawner.spawn("simulated clusters", clusters);

@@ -11,9 +11,9 @@ use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::release::RELEASE;
 use solar_core::target::CachedTarget;
+use solar_terminal::say;
 
 use crate::actors::shared::app::App;
-use crate::cli::say;
 
 /// How often the cache is read.
 const INTERVAL: Duration = Duration::from_millis(20);

@@ -3,7 +3,7 @@
 use http::HeaderMap;
 use serde_json::Value;
 use solar_controller::actors::root::Running;
-use solar_controller::http::debug::Debug;
+use solar_controller::debug::Debug;
 
 /// Returns status and text of a page.
 pub async fn get(running: &Running, path: &str) -> (u16, String) {

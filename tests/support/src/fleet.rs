@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::dev::clusters;
-use solar_controller::cli::{Cli, Command, rollout};
+use solar_controller::cli::steer::rollout;
+use solar_controller::cli::{Cli, Command};
 
 use crate::Simulation;
 use crate::scene::{install_platform, object, pass};

@@ -1,0 +1,251 @@
+//! The requests of `connect` to the target cluster.
+
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
+use k8s_openapi::api::core::v1::{Namespace, Pod, Secret};
+use kube::api::{
+    Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams, PostParams,
+};
+use kube::{Client, ResourceExt as _};
+use serde_json::{Value, json};
+use solar_api::names::LAST_APPLIED_ANNOTATION;
+use solar_report::BOOTSTRAP;
+
+use super::{POLL_INTERVAL, checks, note, warning};
+use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
+use crate::agent::token::{FIELD_MANAGER, NAME};
+use crate::agent::{flux, handover, problem};
+use crate::cli::clusters::agent::options::AgentOptions;
+
+/// How often a throttled list is repeated.
+const RETRIES: usize = 20;
+
+/// The target cluster.
+pub(super) struct TargetCluster<'a> {
+    pub client: Client,
+    pub url: String,
+    /// The namespace of Flux.
+    pub namespace: &'a str,
+}
+
+impl TargetCluster<'_> {
+    fn failed(&self, action: &str, problem: &Problem) -> String {
+        format!("cannot {action} on the cluster {}: {problem}", self.url)
+    }
+
+    pub async fn get<K: Namespaced>(&self, name: &str) -> Result<Option<K>, String> {
+        let found = Api::<K>::namespaced(self.client.clone(), self.namespace).get_opt(name).await;
+        found.map_err(|error| self.failed(&format!("read {} {name}", kind_name::<K>()), &error.into()))
+    }
+
+    /// Returns the object `bootstrap` of a kind of Flux. Fails if the cluster lacks that kind.
+    pub async fn bootstrap(&self, resource: &ApiResource) -> Result<Option<Value>, String> {
+        let api = flux::api(self.client.clone(), Some(self.namespace), resource);
+        let by_name = ListParams::default().fields(&format!("metadata.name={BOOTSTRAP}"));
+        let mut listed = api.list(&by_name).await.map_err(problem);
+        // Right after Flux is installed, the API server refuses lists until it has filled its cache.
+        for _ in 0..RETRIES {
+            if matches!(listed, Err(Problem::Throttled { .. })) {
+                tokio::time::sleep(POLL_INTERVAL).await;
+                listed = api.list(&by_name).await.map_err(problem);
+            }
+        }
+        match listed {
+            Ok(list) => Ok(list.into_iter().next().map(|object| object.data)),
+            Err(Problem::NotFound) => Err(format!(
+                "the cluster {} has no Flux, or one older than 2.6: it lacks {} of {}. Run `flux install` there",
+                self.url, resource.kind, resource.api_version
+            )),
+            Err(problem) => Err(self.failed("look for Flux", &problem)),
+        }
+    }
+
+    /// Checks the namespace of Flux, and names the flags that helm-controller lacks. Returns its default account, if it has one.
+    pub async fn check_flux(&self) -> Result<Option<String>, String> {
+        let namespace = self.namespace;
+        if matches!(Api::<Namespace>::all(self.client.clone()).get_opt(namespace).await, Ok(None)) {
+            return Err(format!(
+                "the cluster {} has no namespace {namespace}: set --flux-namespace",
+                self.url
+            ));
+        }
+        let Some(controller) = self.get::<Deployment>("helm-controller").await? else {
+            warning(&format!(
+                "the cluster has the CRDs of Flux, but no Deployment helm-controller in {namespace}. \
+                 Check that Flux runs, with the flags in `solar-controller docs target-clusters#failures`"
+            ));
+            return Ok(None);
+        };
+        let version = controller.labels().get("app.kubernetes.io/version").cloned();
+        note(&format!("The cluster {} has Flux {}.", self.url, version.as_deref().unwrap_or("2.6 or newer")));
+        let containers = controller.spec.template.spec.into_iter().flat_map(|it| it.containers);
+        let flags: Vec<_> = containers.filter_map(|it| it.args).flatten().collect();
+        let missing = checks::missing_flags(version.as_deref(), &flags);
+        if !missing.is_empty() {
+            warning(&format!(
+                "add {} to the arguments of Flux's helm-controller. Otherwise, workloads that do not become ready delay other changes",
+                missing.join(" and ")
+            ));
+        }
+        Ok(checks::default_account(&flags))
+    }
+
+    /// Fails if Flux would install the bootstrap chart with an account that may not: the `named` one, or else its `default`.
+    pub async fn check_account(&self, named: Option<&str>, default: Option<&str>) -> Result<(), String> {
+        let (namespace, Some(account)) = (self.namespace, named.or(default)) else { return Ok(()) };
+        let action = ResourceAttributes {
+            verb: Some("create".to_owned()),
+            group: Some(flux::helm_releases().group),
+            resource: Some(flux::helm_releases().plural),
+            namespace: Some(namespace.to_owned()),
+            ..ResourceAttributes::default()
+        };
+        let spec = SubjectAccessReviewSpec {
+            user: Some(format!("system:serviceaccount:{namespace}:{account}")),
+            groups: Some(vec![
+                "system:serviceaccounts".to_owned(),
+                format!("system:serviceaccounts:{namespace}"),
+            ]),
+            resource_attributes: Some(action),
+            ..SubjectAccessReviewSpec::default()
+        };
+        let review = SubjectAccessReview { spec, ..SubjectAccessReview::default() };
+        match Api::<SubjectAccessReview>::all(self.client.clone())
+            .create(&PostParams::default(), &review)
+            .await
+        {
+            Ok(review) if review.status.as_ref().is_some_and(|it| it.allowed) => Ok(()),
+            Ok(_) => Err(checks::lacks_rights(account, namespace, named.is_some())),
+            Err(error) => {
+                warning(
+                    &self.failed(&format!("check the rights of the ServiceAccount {account}"), &error.into()),
+                );
+                Ok(())
+            }
+        }
+    }
+
+    /// Fills in the tolerations and the node selector of the present agent, where `options` has none. Without them, a repair could
+    /// leave the agent without a node.
+    pub async fn with_placement(&self, mut options: AgentOptions) -> Result<AgentOptions, String> {
+        let pod =
+            self.get::<Deployment>(NAME).await?.and_then(|it| it.spec.template.spec).unwrap_or_default();
+        if options.tolerations.is_empty() {
+            options.tolerations = pod.tolerations.unwrap_or_default();
+        }
+        if options.node_selector.is_empty() {
+            options.node_selector = pod.node_selector.into_iter().flatten().collect();
+        }
+        Ok(options)
+    }
+
+    /// Applies `object`, and returns whether that has changed it.
+    pub async fn apply(&self, object: &Value) -> Result<bool, String> {
+        let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
+        let [api_version, kind, name] =
+            ["/apiVersion", "/kind", "/metadata/name"].map(|pointer| text(pointer).unwrap_or_default());
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
+        let api = flux::api(self.client.clone(), text("/metadata/namespace"), &resource);
+        let failed = |error: kube::Error| self.failed(&format!("apply {kind} {name}"), &error.into());
+        // A controller may write the status meanwhile, which leaves the generation as it is.
+        let revision = |it: DynamicObject| it.metadata.generation.ok_or(it.metadata.resource_version);
+        let before = api.get_opt(name).await.map_err(failed)?.map(revision);
+        let params = PatchParams::apply(FIELD_MANAGER).force();
+        let after = revision(api.patch(name, &params, &Patch::Apply(object)).await.map_err(failed)?);
+        let is_changed = before.as_ref() != Some(&after);
+        if is_changed {
+            note(&format!(
+                "{} {kind} {name} on the cluster.",
+                if before.is_some() { "Updated" } else { "Created" }
+            ));
+        }
+        Ok(is_changed)
+    }
+
+    /// Applies a Secret that has no confidential data, and removes its other entries, whichever client has added them.
+    pub async fn apply_exactly(&self, mut secret: Value) -> Result<(), String> {
+        // With this, a later `kubectl apply` removes the entries that are added here.
+        secret["metadata"]["annotations"] = json!({ LAST_APPLIED_ANNOTATION: secret.to_string() });
+        self.apply(&secret).await?;
+        let name = secret["metadata"]["name"].as_str().unwrap_or_default();
+        let stored = self.get::<Secret>(name).await?.and_then(|it| it.data).unwrap_or_default();
+        for entry in stored.into_keys().filter(|entry| secret["data"].get(entry).is_none()) {
+            let api = Api::<Secret>::namespaced(self.client.clone(), self.namespace);
+            let patch = Patch::Merge(json!({ "data": { &entry: null } }));
+            let patched = api.patch(name, &PatchParams::default(), &patch).await;
+            patched.map_err(|error| self.failed(&format!("update Secret {name}"), &error.into()))?;
+            note(&format!("Removed {entry} from Secret {name} on the cluster."));
+        }
+        Ok(())
+    }
+
+    /// Returns whether the cluster has an agent with `--read-only`. A repair must not give it more permissions.
+    pub async fn has_read_only_agent(&self) -> Result<bool, String> {
+        let pod = self.get::<Deployment>(NAME).await?.and_then(|it| it.spec.template.spec);
+        let mut flags =
+            pod.into_iter().flat_map(|pod| pod.containers).flat_map(|it| it.args.unwrap_or_default());
+        Ok(flags.any(|flag| flag == "--read-only"))
+    }
+
+    /// Returns the agent's Deployment and the name of its HelmRelease, if it has one. The label stays when a Release is removed.
+    pub async fn delivered_agent(&self) -> Result<Option<(Deployment, String)>, String> {
+        let Some(agent) = self.get::<Deployment>(NAME).await? else { return Ok(None) };
+        let Some(owner) = agent.labels().get("helm.toolkit.fluxcd.io/name").cloned() else { return Ok(None) };
+        let api = flux::api(self.client.clone(), Some(self.namespace), &flux::helm_releases());
+        let found = api.get_opt(&owner).await;
+        let found =
+            found.map_err(|error| self.failed(&format!("read HelmRelease {owner}"), &error.into()))?;
+        Ok(found.map(|_| (agent, owner)))
+    }
+
+    /// Merges `patch` into the agent's Deployment, and returns whether that has changed it.
+    pub async fn patch_agent(&self, patch: &Value) -> Result<bool, String> {
+        let before = self.get::<Deployment>(NAME).await?.and_then(|it| it.metadata.generation);
+        let api = Api::<Deployment>::namespaced(self.client.clone(), self.namespace);
+        let params = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
+        let after = api.patch(NAME, &params, &Patch::Merge(patch)).await;
+        let after =
+            after.map_err(|error| self.failed(&format!("update Deployment {NAME}"), &error.into()))?;
+        let is_changed = before != after.metadata.generation;
+        if is_changed {
+            note(&format!("Updated the settings of Deployment {NAME} on the cluster."));
+        }
+        Ok(is_changed)
+    }
+
+    /// Returns whether a Pod with earlier settings may still report.
+    pub async fn is_replacing_agent(&self) -> bool {
+        let Ok(agent) = self.get::<Deployment>(NAME).await else { return true };
+        let agent = agent.unwrap_or_default();
+        let status = agent.status.unwrap_or_default();
+        let has_pods = status.replicas > Some(0);
+        has_pods
+            && (status.observed_generation < agent.metadata.generation
+                || status.updated_replicas < status.replicas)
+    }
+
+    /// Describes the agent's newest Pod, as the likely cause of a missing report.
+    pub async fn agent_state(&self) -> String {
+        let api = Api::<Pod>::namespaced(self.client.clone(), self.namespace);
+        let pods = match api.list(&handover::own_pods()).await {
+            Ok(pods) => pods,
+            Err(error) => return self.failed("list Pods", &error.into()),
+        };
+        let newest =
+            pods.into_iter().max_by_key(|pod| pod.metadata.creation_timestamp.as_ref().map(|it| it.0));
+        let Some(status) = newest.and_then(|pod| pod.status) else {
+            return format!("the Deployment {}/{NAME} has no Pod", self.namespace);
+        };
+        let state =
+            status.container_statuses.into_iter().flatten().find_map(|it| it.state).unwrap_or_default();
+        match (state.waiting, state.running) {
+            (Some(waiting), _) => {
+                let why: Vec<_> = waiting.reason.into_iter().chain(waiting.message).collect();
+                format!("the agent's Pod waits: {}", why.join(": "))
+            }
+            (None, Some(_)) => "the agent runs; if it cannot reach the management cluster, run `connect` again with --server, --server-ca or --proxy".to_owned(),
+            (None, None) => format!("the agent's Pod is {}", status.phase.unwrap_or_default()),
+        }
+    }
+}

@@ -1,0 +1,201 @@
+//! Prints the summary of the fleet.
+
+use std::fmt::Write as _;
+
+use jiff::Timestamp;
+use solar_explain::advice::CHECK_CONTROLLER;
+use solar_explain::escape;
+use solar_explain::fleet::{Group, HELD, NOT_RECONCILED, Namespace, Phase, Summary};
+use solar_explain::releases::{Behind, Elsewhere};
+use solar_terminal::program::program_name;
+use solar_terminal::{Cell, Color, Terminal, age, counted, grouped, table};
+
+use super::findings;
+use super::folders::{self, Folder};
+
+/// Maximum number of ready namespaces that are listed, unless all are requested.
+const MAX_READY: usize = 10;
+/// Width of the progress bar.
+const BAR: usize = 30;
+
+/// Returns the numbers and the findings, and below them a table of the Targets and a command.
+pub(super) fn text(
+    summary: &Summary,
+    commits: &[Folder],
+    terminal: Terminal,
+    now: Timestamp,
+    shows_all: bool,
+) -> String {
+    let mut text = match summary.targets {
+        0 if summary.unchecked.contains_key("Target") => "You may not list the Targets here.\n".to_owned(),
+        0 => "There are no Targets here. Check --namespace and --context, or add a cluster with `connect`.\n"
+            .to_owned(),
+        _ => numbers(summary, terminal),
+    };
+    // Writing to a String does not fail.
+    if let Some(warning) = &summary.warning {
+        let _ = writeln!(text, "{} {}", terminal.paint(Color::Bad, "Warning:"), escape::line(warning));
+    }
+    text.push_str(&findings::text(&summary.findings, terminal, now, shows_all));
+    if summary.targets > 0 {
+        text.push_str(&groups(summary, terminal, now, shows_all));
+    }
+    text.push_str(&folders::text(commits, terminal, shows_all));
+    text.push_str(&elsewhere(&summary.elsewhere, terminal));
+    for Behind { release, revision, targets } in &summary.behind {
+        let (word, on) = (terminal.paint(Color::Waiting, "Behind:"), counted(*targets, "Target"));
+        let sentence = format!("revision {revision} of Release {release} has not reached {on}");
+        let command = format!("{} rollout status {}", program_name(), escape::word(release));
+        let _ = writeln!(text, "\n{word} {}\n  {command}", escape::line(&sentence));
+    }
+    if let Some(why) = summary.unchecked.values().next() {
+        let kinds: Vec<_> = summary.unchecked.keys().copied().collect();
+        let _ = writeln!(text, "\nNot checked: {} ({})", kinds.join(", "), escape::line(why));
+    }
+    if let Some((purpose, command)) = help(summary, now) {
+        let _ = write!(text, "\n{purpose}:\n  {command}\n");
+    }
+    text
+}
+
+/// Returns a table of the Releases whose Targets are not shown.
+fn elsewhere(releases: &[Elsewhere], terminal: Terminal) -> String {
+    if releases.is_empty() {
+        return String::new();
+    }
+    let mut rows = vec![["RELEASE", "STATE", "TARGETS", "IN NAMESPACE"].map(Cell::from)];
+    for Elsewhere { release, state, targets, namespaces } in releases {
+        let namespaces = namespaces.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        rows.push([&**release, *state, &grouped(*targets), &namespaces].map(Cell::from));
+    }
+    format!(
+        "\nThe Targets of these Releases are not shown, so their own statuses are all that counts:\n{}",
+        table(&rows, terminal)
+    )
+}
+
+/// Returns the numbers of Targets.
+fn numbers(summary: &Summary, terminal: Terminal) -> String {
+    let mut text = verdict(summary, terminal) + "\n";
+    if summary.installed > 0 {
+        let others = match summary.ready - summary.installed {
+            0 => String::new(),
+            others => format!(", {} without a report", grouped(others)),
+        };
+        text.extend([format!("Of the ready ones: {} installed{others}\n", grouped(summary.installed))]);
+    }
+    if summary.without_health > 0 {
+        text.extend([format!(
+            "Health is not reported for {}\n",
+            counted(summary.without_health, "installed Target")
+        )]);
+    }
+    if let Some(count) = summary.without_pods {
+        text.extend([format!(
+            "Pods are not checked for {}: run `connect` again\n",
+            counted(count, "Target")
+        )]);
+    }
+    if let Some(first) = summary.partly_checked.first() {
+        let all = counted(summary.partly_checked.len(), "workload");
+        text.extend([format!("Not fully checked: {all}, such as {first}\n")]);
+    }
+    if let Some(first) = summary.drifted.first() {
+        let all = counted(summary.drifted.len(), "workload");
+        text.extend([format!("Drifted: {all}, such as {first}. `trace` shows what others have changed\n")]);
+    }
+    if summary.updating > 0 {
+        text.push_str(&progress(summary));
+    }
+    text
+}
+
+/// Returns the table of the Targets by namespace and reason.
+fn groups(summary: &Summary, terminal: Terminal, now: Timestamp, shows_all: bool) -> String {
+    let mut text = "\n".to_owned();
+    let mut rows =
+        vec![["NAMESPACE", "READY", "REASON", "TARGETS", "SINCE", "OLDEST", "MESSAGE"].map(Cell::from)];
+    let (good, bad): (Vec<_>, Vec<_>) = summary.namespaces.iter().partition(|it| it.groups.is_empty());
+    let most = if shows_all || good.len() <= MAX_READY { good.len() } else { 0 };
+    for namespace in bad.iter().chain(&good[..most]) {
+        add_rows(namespace, now, &mut rows);
+    }
+    if rows.len() > 1 {
+        text.push_str(&table(&rows, terminal));
+    }
+    if good.len() > most {
+        let more = if bad.is_empty() { "" } else { "more " };
+        // Writing to a String does not fail.
+        let _ = writeln!(text, "All Targets of {} {more}namespaces are ready.", grouped(good.len()));
+    }
+    text
+}
+
+/// Returns the command that helps most, and what it is good for.
+fn help(summary: &Summary, now: Timestamp) -> Option<(&'static str, String)> {
+    let first = first_problem(summary);
+    let is_overdue = first.is_some_and(|(_, group)| group.reason == NOT_RECONCILED && group.is_overdue(now));
+    if is_overdue || summary.warning.is_some() {
+        return Some(("Check whether the controller is running", CHECK_CONTROLLER.to_owned()));
+    }
+    let (namespace, group) = first?;
+    Some(("Find the cause", format!("{} trace target/{namespace}/{}", program_name(), group.oldest)))
+}
+
+fn verdict(summary: &Summary, terminal: Terminal) -> String {
+    let Summary { targets, ready, updating, failed, silent, .. } = summary;
+    let groups = summary.namespaces.iter().flat_map(|it| &it.groups);
+    let held: usize = groups.filter(|it| it.reason == HELD).map(|it| it.targets).sum();
+    let idle = targets - ready - updating - failed - silent - held;
+    let parts = [
+        (*failed, "failed", Color::Bad),
+        (*silent, "silent", Color::Bad),
+        (*updating, "updating", Color::Waiting),
+        (held, "with a held Release", Color::Waiting),
+        (idle, "suspended or without Releases", Color::Dim),
+        (*ready, "ready", Color::Good),
+    ];
+    let parts = parts.iter().filter(|(count, ..)| *count > 0);
+    let parts =
+        parts.map(|(count, what, color)| terminal.paint(*color, &format!("{} {what}", grouped(*count))));
+    format!("{}: {}", counted(*targets, "Target"), parts.collect::<Vec<_>>().join(", "))
+}
+
+/// Returns a bar that shows how many Targets have their new chart.
+fn progress(summary: &Summary) -> String {
+    let total = summary.ready + summary.updating;
+    let done = summary.ready * BAR / total;
+    let percent = summary.ready * 100 / total;
+    format!("[{}{}] {percent} %\n", "#".repeat(done), "-".repeat(BAR - done))
+}
+
+/// Returns the first group that needs attention, with its namespace.
+fn first_problem(summary: &Summary) -> Option<(&str, &Group)> {
+    let namespace = summary.namespaces.first()?;
+    let group = namespace.groups.first().filter(|group| group.phase != Phase::Idle)?;
+    Some((&namespace.name, group))
+}
+
+fn add_rows(namespace: &Namespace, now: Timestamp, rows: &mut Vec<[Cell; 7]>) {
+    let ready = format!("{}/{}", grouped(namespace.ready), grouped(namespace.targets));
+    let mut start = [Cell::from(&*namespace.name), ready.into()];
+    for group in &namespace.groups {
+        let since = group.since.map(|since| age(since, now)).unwrap_or_default();
+        let [name, ready] = std::mem::take(&mut start);
+        let reason = Cell::colored(&*group.reason, group.phase.into());
+        let targets = grouped(group.targets);
+        rows.push([
+            name,
+            ready,
+            reason,
+            targets.into(),
+            since.into(),
+            (&*group.oldest).into(),
+            (&*group.message).into(),
+        ]);
+    }
+    if namespace.groups.is_empty() {
+        let [name, ready] = start;
+        rows.push([name, ready, "".into(), "".into(), "".into(), "".into(), "".into()]);
+    }
+}

@@ -1,0 +1,173 @@
+//! `solar-controller trace`: an object with everything that it depends on, and why it is not ready.
+
+mod print;
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Write as _;
+
+use clap::Args;
+use kube::Client;
+use solar_cluster::Connection;
+use solar_core::object::ObjectName;
+use solar_explain::advice::{self, Advice};
+use solar_explain::{Object, Tree, escape};
+use solar_fleet::Source;
+use solar_terminal::{Color, Output, Terminal};
+use tokio::time::Instant;
+
+use crate::actors::root::kinds;
+use crate::adapters::clock::Clock;
+use crate::cli::args::connection::{self, ConnectArgs};
+
+/// The kinds that can be traced.
+const KINDS: [&str; 11] = [
+    "Target",
+    "Profile",
+    "Release",
+    "ReleaseBinding",
+    "Registry",
+    "RegistryBinding",
+    "Component",
+    "ComponentVersion",
+    "RenderTask",
+    "RenderArtifact",
+    "PackageRevision",
+];
+
+/// Flags of `trace`.
+#[derive(Debug, Args)]
+pub struct TraceArgs {
+    /// The object as KIND/NAMESPACE/NAME, KIND/NAME or KIND NAME. Kinds can be written as for kubectl, such as `target`,
+    /// `targets` or `tgt`
+    #[arg(value_name = "OBJECT", num_args = 1..=2, required = true)]
+    pub object: Vec<String>,
+    /// Namespace of the object, if OBJECT does not contain it; that of the context by default
+    #[arg(short, long, value_name = "NAME")]
+    pub namespace: Option<String>,
+    /// Show all objects. By default, many similar objects that are ready become one line
+    #[arg(long)]
+    pub all: bool,
+    /// Show the tree again whenever it changes, until Ctrl-C
+    #[arg(short, long)]
+    pub watch: bool,
+    /// Format of the output
+    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+    pub output: Output,
+    /// Which cluster.
+    #[command(flatten)]
+    pub connect: ConnectArgs,
+}
+
+/// An object as it is named on the command line.
+#[derive(Debug, PartialEq)]
+pub(in crate::cli) struct Reference<'a> {
+    kind: &'static str,
+    namespace: Option<&'a str>,
+    name: &'a str,
+}
+
+impl TraceArgs {
+    /// Returns the object that the arguments name.
+    pub(in crate::cli) fn reference(&self) -> Result<Reference<'_>, String> {
+        let parts: Vec<&str> = self.object.iter().flat_map(|part| part.split('/')).collect();
+        let (kind, namespace, name) = match *parts {
+            [kind, name] => (kind, None, name),
+            [kind, namespace, name] => (kind, Some(namespace), name),
+            _ => return Err("name one object, such as target/fleet/edge-1".to_owned()),
+        };
+        let kind = parse_kind(kind)?;
+        let namespace = connection::namespace(namespace, self.namespace.as_deref())?;
+        if !ObjectName::new(namespace.unwrap_or("default"), name).is_possible() {
+            let shown = [namespace.unwrap_or_default(), name].join("/");
+            return Err(format!(
+                "no {} can be named `{}`",
+                kind.to_lowercase(),
+                shown.trim_start_matches('/')
+            ));
+        }
+        Ok(Reference { kind, namespace, name })
+    }
+}
+
+/// Finds a kind by any name that kubectl accepts, in any case, with or without the API group.
+fn parse_kind(text: &str) -> Result<&'static str, String> {
+    kinds::named(text.split('.').next().unwrap_or_default())
+        .and_then(|named| KINDS.into_iter().find(|kind| *kind == named.name))
+        .ok_or_else(|| format!("`{text}` cannot be traced: use one of {}", KINDS.join(", ").to_lowercase()))
+}
+
+/// Prints the tree.
+///
+/// # Errors
+/// Says why the object cannot be read.
+pub fn run(args: &TraceArgs) -> Result<(), String> {
+    let Connection { runtime, client, url, .. } = args.connect.open()?;
+    let text = runtime.block_on(show(args, &client, &url, &Clock::machine()))?;
+    Terminal::print(text.trim_end());
+    Ok(())
+}
+
+/// Returns the output. With `--watch` it is printed again and again instead. `url` is the address of the API server.
+pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -> Result<String, String> {
+    let Reference { kind, namespace, name } = args.reference()?;
+    let object =
+        Object { kind, name: ObjectName::new(namespace.unwrap_or(client.default_namespace()), name) };
+    let source = Source::new(client.clone(), Some(&object.name.namespace));
+    let show =
+        |((tree, advice), warnings): &((Tree, Option<Advice>), Vec<String>), terminal: Terminal| match args
+            .output
+        {
+            Output::Text => {
+                warnings.iter().fold(
+                    print::text(tree, advice.as_ref(), terminal, clock.wall()),
+                    |mut text, warning| {
+                        // Writing to a String does not fail.
+                        let _ = writeln!(
+                            text,
+                            "{} {}",
+                            terminal.paint(Color::Bad, "Warning:"),
+                            escape::line(warning)
+                        );
+                        text
+                    },
+                )
+            }
+            Output::Json => print::json(tree, advice.as_ref(), warnings),
+        };
+    let trace = |snapshot: &solar_explain::Snapshot| {
+        snapshot.tree(&object, args.all).map(|tree| {
+            let advice = tree.explanation.as_ref().map(|it| advice::in_cache(&snapshot.cache, it));
+            (tree, advice)
+        })
+    };
+    let read = async || {
+        source.check(clock.wall()).await;
+        let tree = source.fetch(trace).await;
+        // The objects may show that a controller works without the Lease.
+        if tree.is_ok() && source.snapshot().warning.is_some() {
+            source.check(clock.wall()).await;
+        }
+        Ok((tree.map_err(|why| format!("{why} (API server {url})"))?, source.snapshot().warnings()))
+    };
+    let first = read().await?;
+    if !args.watch {
+        return Ok(show(&first, Terminal::of_stdout()));
+    }
+    let mut shown = None;
+    let mut next: Result<_, String> = Ok(first);
+    loop {
+        // The window may have a new size.
+        let terminal = Terminal::of_stdout();
+        let text = next.as_ref().map_or_else(|error| escape::line(error) + "\n", |tree| show(tree, terminal));
+        // Ages change all the time, which only matters on a screen.
+        if (terminal.is_screen || shown.as_ref() != Some(&next)) && terminal.replace(&text).is_err() {
+            // The reader has closed the pipe.
+            return Ok(String::new());
+        }
+        shown = Some(next);
+        let began = Instant::now();
+        next = read().await;
+        solar_terminal::pause(began.elapsed()).await;
+    }
+}

@@ -1,0 +1,290 @@
+//! `solar-controller confirm-removal`: releases the workloads that Targets keep until a person confirms their removal.
+
+use clap::Args;
+use jiff::Timestamp;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client};
+use serde_json::json;
+use solar_api::{HeldRelease, Target};
+use solar_core::identity::Identity;
+use solar_core::layout;
+use solar_core::object::ObjectName;
+use solar_core::target::{CachedTarget, Confirmation, HoldReason};
+use solar_explain::escape;
+use solar_fleet::Source;
+use solar_terminal::{Terminal, counted};
+
+use crate::adapters::kubernetes::Problem;
+use crate::cli::args::connection::{self, ConnectArgs};
+
+/// Flags of `confirm-removal`.
+#[derive(Debug, Args)]
+pub struct ConfirmRemovalArgs {
+    /// The Release as NAMESPACE/NAME, or as NAME with --namespace. It need not exist any more
+    #[arg(value_name = "RELEASE", required_unless_present_any = ["identities", "all"])]
+    pub release: Option<String>,
+    /// Confirm only for this Target, as NAMESPACE/NAME or NAME; can be repeated. By default, for all Targets that wait
+    #[arg(long = "target", value_name = "TARGET")]
+    pub targets: Vec<String>,
+    /// Instead of RELEASE, a workload that the cluster refuses to uninstall. Copy IDENTITY from the cluster's error message. Needs
+    /// --target; can be repeated
+    #[arg(long = "identity", value_name = "IDENTITY", conflicts_with = "release", requires = "targets")]
+    pub identities: Vec<String>,
+    /// Instead of RELEASE, confirm every uninstall that is waiting on the Targets in --target
+    #[arg(long, conflicts_with_all = ["release", "identities"], requires = "targets")]
+    pub all: bool,
+    /// Namespace of the Release and the Targets, if their names do not contain one; that of the context by default
+    #[arg(short, long, value_name = "NAME")]
+    pub namespace: Option<String>,
+    /// List the Targets and workloads, and confirm nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Which cluster.
+    #[command(flatten)]
+    pub connect: ConnectArgs,
+}
+
+impl ConfirmRemovalArgs {
+    /// Checks what needs no cluster.
+    ///
+    /// # Errors
+    /// Names the wrong argument.
+    pub fn check(&self) -> Result<(), String> {
+        if let Some(wrong) = self.identities.iter().find(|it| !Confirmation::is_identity(it)) {
+            return Err(format!(
+                "--identity {wrong:?} is not an identity: copy it from the message of the cluster"
+            ));
+        }
+        self.names("default").map(drop)
+    }
+
+    /// Returns the Release and the Targets. `default` is the namespace of the context.
+    fn names(&self, default: &str) -> Result<(Option<ObjectName>, Vec<ObjectName>), String> {
+        let name = |kind: &str, text: &str, flag: Option<&str>| {
+            let (namespace, name) = connection::reference(kind, text, flag)?;
+            let name = ObjectName::new(namespace.or(self.namespace.as_deref()).unwrap_or(default), name);
+            if name.is_possible() { Ok(name) } else { Err(format!("no {kind} can be named `{name}`")) }
+        };
+        let release =
+            self.release.as_deref().map(|it| name("release", it, self.namespace.as_deref())).transpose()?;
+        Ok((release, self.targets.iter().map(|it| name("target", it, None)).collect::<Result<_, _>>()?))
+    }
+}
+
+/// Confirms the removals, and prints the Targets.
+///
+/// # Errors
+/// Says why nothing, or not everything, was confirmed.
+pub fn run(args: &ConfirmRemovalArgs) -> Result<(), String> {
+    let connection = args.connect.open()?;
+    connection.runtime.block_on(execute(args, &connection.client, Terminal::print))
+}
+
+/// As [`run`], with `client`. Gives each line of the output to `print`.
+///
+/// # Errors
+/// Says why nothing, or not everything, was confirmed.
+pub async fn execute(
+    args: &ConfirmRemovalArgs,
+    client: &Client,
+    mut print: impl FnMut(&str),
+) -> Result<(), String> {
+    let (release, named) = args.names(client.default_namespace())?;
+    let mut chosen = Vec::new();
+    let Listed { targets, only_in } = read(client, release.as_ref(), &named).await?;
+    for target in &targets {
+        let identities = match &release {
+            None if !args.all => args.identities.clone(),
+            release => waiting(target, release.as_ref(), !named.is_empty()),
+        };
+        if identities.is_empty() && !named.is_empty() {
+            check_delay(std::slice::from_ref(target), release.as_ref())?;
+        }
+        match &release {
+            Some(release) if identities.is_empty() && !named.is_empty() => {
+                let name = &target.meta.name;
+                return Err(format!(
+                    "Target {name} does not wait for a confirmation of Release {release}, so nothing is confirmed"
+                ));
+            }
+            None if identities.is_empty() => {
+                return Err(format!(
+                    "Target {} waits for no confirmation, so nothing is confirmed",
+                    target.meta.name
+                ));
+            }
+            _ if identities.is_empty() => {}
+            _ => chosen.push((target, identities)),
+        }
+    }
+    if let Some(release) = release.as_ref().filter(|_| chosen.is_empty()) {
+        check_delay(&targets, Some(release))?;
+        if let Some(namespace) = only_in {
+            return Err(format!(
+                "you may not list the Targets outside namespace {namespace}, and none inside it waits for Release {release}. \
+                 Its workload may still run: name the Targets with --target, or ask their owner to run this command"
+            ));
+        }
+        return Err(format!(
+            "no Target waits for a confirmation of Release {release}. Compare the name with the held Releases in `status`. \
+             If the hold has the reason MaybeBound, also name its Target with --target"
+        ));
+    }
+    for (target, identities) in &chosen {
+        if !args.dry_run {
+            confirm(client, target, identities).await?;
+        }
+        print(&escape::line(&format!(
+            "{}: {}",
+            target.meta.name,
+            identities.iter().map(|it| describe(it)).collect::<Vec<_>>().join(", ")
+        )));
+    }
+    if args.identities.is_empty()
+        && let Some((end, target)) = last_delay(&targets, release.as_ref())
+    {
+        print(&format!(
+            "Removals that are still in their delay are left out. The last delay ends at {end}, on Target {target}. If a \
+             removal still waits after that, run the command again."
+        ));
+    }
+    if let Some(namespace) = only_in {
+        print(&format!(
+            "You may not list the Targets outside namespace {namespace}, so others may still wait."
+        ));
+    }
+    let targets = counted(chosen.len(), "Target");
+    print(&if args.dry_run {
+        format!("This would confirm the removal from {targets}. Nothing was changed.")
+    } else {
+        format!("The removal from {targets} is confirmed.")
+    });
+    Ok(())
+}
+
+/// Returns the workload with this identity in the words that people know it by.
+fn describe(identity: &str) -> String {
+    match Identity::parse(identity) {
+        Some(Identity { name, workload: Some(it), .. }) if !it.namespace.is_empty() => {
+            format!("{name} in namespace {}", it.namespace)
+        }
+        Some(Identity { name, .. }) => name.to_owned(),
+        None => identity.to_owned(),
+    }
+}
+
+/// Targets that were read.
+pub(super) struct Listed {
+    pub targets: Vec<CachedTarget>,
+    /// The only namespace in which the user may list them, if that is so.
+    pub only_in: Option<String>,
+}
+
+/// Returns the `named` Targets, or else all that the user may list.
+async fn read(client: &Client, release: Option<&ObjectName>, named: &[ObjectName]) -> Result<Listed, String> {
+    let mut targets = Vec::new();
+    for name in named {
+        let found = Api::<Target>::namespaced(client.clone(), &name.namespace).get(&name.name).await;
+        targets.push(CachedTarget::from(&found.map_err(|error| match Problem::from(error) {
+            Problem::NotFound => format!("Target {name} does not exist, so nothing is confirmed"),
+            problem => format!("cannot read Target {name}: {problem}"),
+        })?));
+    }
+    let Some(release) = release.filter(|_| named.is_empty()) else {
+        return Ok(Listed { targets, only_in: None });
+    };
+    list(client, &release.namespace).await.map_err(|why| format!("{why}. Name them with --target"))
+}
+
+/// Returns all Targets, or those of `namespace` if the user may list no more.
+pub(super) async fn list(client: &Client, namespace: &str) -> Result<Listed, String> {
+    let mut refusal = String::new();
+    for namespace in [None, Some(namespace)] {
+        let source = Source::new(client.clone(), namespace);
+        source.list(&["Target"], |_, _| ()).await;
+        let snapshot = source.into_snapshot();
+        let Some(Err(gap)) = snapshot.listing("Target") else {
+            let targets = snapshot.cache.targets.iter().map(|it| CachedTarget::clone(it)).collect();
+            return Ok(Listed { targets, only_in: namespace.map(str::to_owned) });
+        };
+        refusal = gap.describe("Target");
+    }
+    Err(format!("cannot list Targets: {refusal}"))
+}
+
+/// Returns the workloads of `release`, or of all Releases, that `target` holds.
+fn held(target: &CachedTarget, release: Option<&ObjectName>) -> impl Iterator<Item = HeldRelease> {
+    target.status.get().held.into_iter().filter(move |held| {
+        release.is_none_or(|release| {
+            // The chart path of an unbound Release may have a shortened name.
+            let shortened = layout::parse_release_repository(&layout::release_repository(
+                &target.meta.name.namespace,
+                release,
+            ));
+            shortened.iter().chain([release]).any(|it| it.to_string() == held.release)
+        })
+    })
+}
+
+/// Returns when and where the last removal delay ends, for `release` or for any Release.
+fn last_delay<'a>(
+    targets: &'a [CachedTarget],
+    release: Option<&ObjectName>,
+) -> Option<(Timestamp, &'a ObjectName)> {
+    let delays = targets
+        .iter()
+        .flat_map(|target| held(target, release).filter_map(|it| Some((it.until?.0, &target.meta.name))));
+    delays.max()
+}
+
+/// Fails if one of `targets` is still in the removal delay for `release`, or for any Release.
+fn check_delay(targets: &[CachedTarget], release: Option<&ObjectName>) -> Result<(), String> {
+    match last_delay(targets, release) {
+        Some((end, target)) => Err(format!(
+            "the removal delay on Target {target} lasts until {end}, so nothing is confirmed. If the removal still \
+             waits after that, run the command again"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Returns the identities of the workloads of `release`, or of all, that `target` keeps until a confirmation. A binding may
+/// still be meant for one, so that only counts if the user has named the Target.
+fn waiting(target: &CachedTarget, release: Option<&ObjectName>, is_named: bool) -> Vec<String> {
+    // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
+    let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Stopped;
+    let held = held(target, release).filter(|it| waits(HoldReason::of(it)));
+    held.filter(|it| is_named || HoldReason::of(it) != HoldReason::MaybeBound)
+        .filter_map(|it| it.identity)
+        .collect()
+}
+
+async fn confirm(client: &Client, target: &CachedTarget, identities: &[String]) -> Result<(), String> {
+    let (meta, version) = (&target.meta, target.status.get().bootstrap_version.max(0));
+    let too_early = || {
+        format!(
+            "Target {} is being restored: run the command again when its status.restores shows that. Only the Targets \
+             above are confirmed",
+            meta.name
+        )
+    };
+    let mark = Confirmation::mark(target).ok_or_else(too_early)?;
+    let annotations = identities.iter().map(|identity| {
+        Confirmation { target: mark.clone(), version, identity: identity.as_str().into() }.annotation()
+    });
+    let annotations: std::collections::BTreeMap<_, _> = annotations.collect();
+    let patch = Patch::Merge(json!({ "metadata": { "uid": meta.uid, "annotations": annotations } }));
+    let api = Api::<Target>::namespaced(client.clone(), &meta.name.namespace);
+    let patched = api.patch(&meta.name.name, &PatchParams::default(), &patch).await;
+    let patched = patched.map_err(|error| {
+        format!(
+            "cannot annotate Target {}: {}. Only the Targets above are confirmed",
+            meta.name,
+            Problem::from(error)
+        )
+    })?;
+    if Confirmation::mark(&CachedTarget::from(&patched)) != Some(mark) {
+        return Err(too_early());
+    }
+    Ok(())
+}

@@ -1,0 +1,257 @@
+//! `rollout check`: records a result as a RolloutCheck. The user gives it, or a test finds it.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{ArgGroup, Args};
+use jiff::Timestamp;
+use kube::Client;
+use kube::api::Api;
+use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
+use solar_core::object::ObjectName;
+use solar_explain::escape;
+use solar_fleet::Authors;
+use solar_pipeline::check::{Job, Outcome, Program, Prometheus, Test};
+use solar_rollout::check::{effect, known, record, refusal, spec};
+use solar_terminal::signals::Signals;
+use solar_terminal::{duration, warn};
+
+use super::ReleaseArgs;
+use crate::adapters::clock::Clock;
+use crate::adapters::kubernetes::Problem;
+use crate::cli::args::connection;
+
+/// The sources of a result besides Prometheus.
+const WITHOUT_QUERY: [&str; 3] = ["pass", "fail", "command"];
+
+/// Flags of `rollout check`.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("result").required(true).args(["pass", "fail", "prometheus", "command"])))]
+pub struct CheckArgs {
+    /// Which Release.
+    #[command(flatten)]
+    pub release: ReleaseArgs,
+    /// Name of the check
+    #[arg(value_name = "NAME")]
+    pub name: String,
+    /// The revision that was tested or reviewed. A command or a query tests the open one by default
+    #[arg(long, value_name = "REVISION", required_unless_present_any = ["prometheus", "command"])]
+    pub revision: Option<String>,
+    /// Record that the revision has passed the check
+    #[arg(long)]
+    pub pass: bool,
+    /// Record that the revision has failed the check, which stalls its rollout
+    #[arg(long)]
+    pub fail: bool,
+    /// The stage that needs the check, if several do
+    #[arg(long, value_name = "NAME")]
+    pub stage: Option<String>,
+    /// For a check that a ReferenceGrant requires: the hash that `rollout status` prints after --scope. Nothing is recorded if the
+    /// stages have been edited since
+    #[arg(long, value_name = "HASH")]
+    pub scope: Option<String>,
+    /// Namespace in which to record the RolloutCheck. Only needed if several namespaces require a check with this name
+    #[arg(long, value_parser = connection::namespace_name, value_name = "NAME")]
+    pub check_namespace: Option<String>,
+    /// What was found, in at most 1024 characters
+    #[arg(short, long, value_name = "TEXT")]
+    pub message: Option<String>,
+    /// The address of a page with details
+    #[arg(long, value_name = "URL")]
+    pub link: Option<String>,
+    /// Wait until the check is due, and send --query to this Prometheus
+    #[arg(long, value_name = "URL", requires = "query")]
+    pub prometheus: Option<String>,
+    /// An expression that passes if all samples are 1, and fails if one is 0. Any other answer is tried again
+    #[arg(long, value_name = "EXPR", conflicts_with_all = WITHOUT_QUERY)]
+    pub query: Option<String>,
+    /// File with a bearer token for Prometheus
+    #[arg(long, value_name = "FILE", conflicts_with_all = WITHOUT_QUERY)]
+    pub prometheus_token_file: Option<PathBuf>,
+    /// File with further CA certificates for Prometheus, as PEM
+    #[arg(long, value_name = "FILE", conflicts_with_all = WITHOUT_QUERY)]
+    pub prometheus_ca_file: Option<PathBuf>,
+    /// How long the wait and the test may take together. Then nothing is recorded, and the exit code is 3
+    #[arg(long, default_value = "1h", value_parser = duration, value_name = "DURATION", conflicts_with_all = ["pass", "fail"])]
+    pub timeout: Duration,
+    /// After `--`: wait until the check is due, and run this command. Its exit code is the result
+    #[arg(last = true, value_name = "COMMAND")]
+    pub command: Vec<OsString>,
+}
+
+impl CheckArgs {
+    fn test(&self) -> Result<Option<Test>, String> {
+        if let Some((url, query)) = self.prometheus.as_ref().zip(self.query.as_ref()) {
+            let (token, ca) = (self.prometheus_token_file.as_deref(), self.prometheus_ca_file.as_deref());
+            return Ok(Some(Test::Prometheus(Prometheus::new(url, query, token, ca)?)));
+        }
+        Ok(self
+            .command
+            .split_first()
+            .map(|(program, rest)| Test::Program(Box::new(Program::new(program, rest)))))
+    }
+}
+
+/// Returns the one among the `known` checks that is `wanted`. An empty stage, namespace or scope stands for any.
+fn choose(known: &BTreeSet<&CheckReference>, wanted: &CheckReference) -> Result<CheckReference, String> {
+    let fits = |wanted: &String, found: &String| wanted.is_empty() || wanted == found;
+    let describe = |it: &&CheckReference| {
+        let scope = if it.scope.is_empty() { String::new() } else { format!(" --scope {}", it.scope) };
+        format!(
+            "{} --revision {} --stage {} --check-namespace {}{scope}",
+            it.name, it.revision, it.stage, it.namespace
+        )
+    };
+    let matching = known.iter().copied().filter(|it| {
+        (&it.name, &it.revision) == (&wanted.name, &wanted.revision)
+            && fits(&wanted.stage, &it.stage)
+            && fits(&wanted.namespace, &it.namespace)
+            // Only the checks of grants have a scope.
+            && (wanted.scope.is_empty() || !it.scope.is_empty())
+    });
+    match &matching.collect::<Vec<_>>()[..] {
+        [only] if fits(&wanted.scope, &only.scope) => Ok((*only).clone()),
+        [only] => Err(format!(
+            "the stages were edited, so stage {} may have other Targets now: review it again, and run `rollout status` \
+             for the new command",
+            only.stage
+        )),
+        [] if known.is_empty() => Err("it asks for no check now".to_owned()),
+        [] => Err(format!("it only asks for: {}", known.iter().map(describe).collect::<Vec<_>>().join("; "))),
+        several => {
+            Err(format!("choose one of: {}", several.iter().map(describe).collect::<Vec<_>>().join("; ")))
+        }
+    }
+}
+
+/// Returns whether the status of `release` describes an earlier spec.
+fn is_edited(release: &Release) -> bool {
+    release.status.as_ref().and_then(|it| it.observed_generation) < release.metadata.generation
+}
+
+/// Returns whether the revision of `wanted` has become stable without that check, because it has not changed its stage.
+fn is_spared(release: &Release, wanted: &CheckReference) -> bool {
+    let Some(status) = &release.status else { return false };
+    let is_its_stage = |name: &str| wanted.stage.is_empty() || wanted.stage == name;
+    let mut stages = release.spec.rollout.iter().flat_map(|it| &it.stages);
+    status.rollout.as_ref().is_some_and(|it| it.stable == wanted.revision)
+        && stages.any(|it| is_its_stage(&it.name) && it.checks.contains(&wanted.name))
+        && !known(status)
+            .iter()
+            .any(|it| (&it.name, &it.revision) == (&wanted.name, &wanted.revision) && is_its_stage(&it.stage))
+}
+
+/// Returns the answer and the exit code.
+pub(super) async fn run(args: &CheckArgs, client: &Client, clock: &Clock) -> Result<(String, u8), String> {
+    let release = args.release.name(client.default_namespace())?;
+    let wanted = CheckReference {
+        revision: args.revision.clone().unwrap_or_default(),
+        stage: args.stage.clone().unwrap_or_default(),
+        namespace: args.check_namespace.clone().unwrap_or_default(),
+        name: args.name.clone(),
+        scope: args.scope.clone().unwrap_or_default(),
+    };
+    let Some(test) = args.test()? else {
+        return Ok((record_given(args, client, release, wanted, clock.wall()).await?, 0));
+    };
+    let signals = Signals::listen().map_err(|error| format!("cannot start: {error}"))?;
+    // A variable with the job's address may be unset.
+    let link = args.link.clone().filter(|it| !it.is_empty());
+    let job = Job { client, release, wanted, message: args.message.clone(), link, timeout: args.timeout };
+    let (text, code) = match job.run(test, signals, || clock.wall()).await {
+        Outcome::Recorded(result, effect) => {
+            warn_of_authors(client).await;
+            (effect, u8::from(result != CheckResult::Passed))
+        }
+        Outcome::NotNeeded(why) => (format!("{why}, so nothing was tested."), 0),
+        Outcome::Unfinished(why) => (format!("Nothing was recorded. {why}"), 3),
+        Outcome::Interrupted(signal) => ("Interrupted.".to_owned(), signal as u8),
+        Outcome::Stopped(why) => {
+            return Err(escape::line(&format!("nothing was recorded for Release {}: {why}", job.release)));
+        }
+    };
+    Ok((escape::line(&text), code))
+}
+
+async fn warn_of_authors(client: &Client) {
+    if let Some(warning) = Authors::read(client).await.warning() {
+        warn(&format!("warning: {warning}"));
+    }
+}
+
+/// Records the result of `--pass` or `--fail`.
+async fn record_given(
+    args: &CheckArgs,
+    client: &Client,
+    release: ObjectName,
+    wanted: CheckReference,
+    now: Timestamp,
+) -> Result<String, String> {
+    let found = Api::<Release>::namespaced(client.clone(), &release.namespace).get(&release.name).await;
+    let status = match found.map_err(Problem::from) {
+        Ok(found) if args.scope.is_some() && is_edited(&found) => {
+            return Err(format!(
+                "nothing was recorded, because the controller has not seen the last edit of Release {release} yet: try again"
+            ));
+        }
+        Ok(found) if args.pass && is_spared(&found, &wanted) => {
+            let CheckReference { revision, name, .. } = wanted;
+            return Ok(escape::line(&format!(
+                "Revision {revision} is complete, and has not needed the check {name}."
+            )));
+        }
+        Ok(found) => found.status.unwrap_or_default(),
+        Err(Problem::NotFound) => {
+            return Err(format!(
+                "Release {release} does not exist: correct the name, --namespace or --context"
+            ));
+        }
+        Err(problem) => return Err(format!("cannot read Release {release}: {problem}")),
+    };
+    // A pass is meant for the check that is open. A failure may also take an earlier pass back.
+    let open = choose(&status.open_checks.iter().filter(|_| args.pass).collect(), &wanted);
+    let check = open.or_else(|_| choose(&known(&status), &wanted));
+    let check = check.map_err(|why| format!("nothing was recorded for Release {release}: {why}"))?;
+    let result = if args.pass { CheckResult::Passed } else { CheckResult::Failed };
+    let spec = RolloutCheckSpec {
+        message: args.message.clone(),
+        link: args.link.clone(),
+        ..spec(&release, &check, result)
+    };
+    record(client, &check.namespace, spec, now).await.map_err(|problem| refusal(&check, &problem))?;
+    warn_of_authors(client).await;
+    Ok(escape::line(&effect(&check, result)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(words: &str) -> CheckReference {
+        let mut words = words.split(' ').map(str::to_owned);
+        let mut next = || words.next().unwrap_or_default();
+        CheckReference { name: next(), revision: next(), stage: next(), namespace: next(), scope: next() }
+    }
+
+    #[test]
+    fn a_result_is_only_recorded_for_one_certain_check() {
+        let known = ["qa r1 prod fleet s1", "load r1 eu shop", "load r1 us shop"].map(check);
+        for (wanted, expected) in [
+            ("qa r1", Ok("qa r1 prod fleet s1")),
+            ("qa r1 prod fleet s1", Ok("qa r1 prod fleet s1")),
+            ("qa r1 prod fleet s0", Err("the stages were edited")),
+            ("qa r2", Err("only asks for: load --revision r1")),
+            ("qa r1 eu", Err("only asks for")),
+            ("aq r1", Err("only asks for")),
+            ("load r1", Err("choose one of")),
+            ("load r1 us", Ok("load r1 us shop")),
+        ] {
+            match (choose(&known.iter().collect(), &check(wanted)), expected) {
+                (Err(said), Err(part)) => assert!(said.contains(part), "{said}"),
+                (found, expected) => assert_eq!(found.ok(), expected.ok().map(check), "{wanted}"),
+            }
+        }
+    }
+}

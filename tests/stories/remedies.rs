@@ -1,0 +1,161 @@
+//! Each remedy of `status` that changes something is pasted as it is printed, and its finding ends.
+
+use std::time::Duration;
+
+use clap::Parser as _;
+use serde_json::{Value, json};
+use solar_api::names::SIMULATE_LABEL;
+use solar_controller::cli::inspect::status;
+use solar_controller::cli::steer::{confirm_removal, rollout};
+use solar_controller::cli::{Cli, Command};
+use test_support::fleet::{MOMENT, broken, command, counts, edit, fleet, label, replicas, stages};
+use test_support::scene::pass;
+use test_support::{Simulation, on_paused_time};
+
+use crate::stories::mistakes::{DELAY, TARGETS, add, bind, confirm, having, restart, unbind};
+
+async fn findings(sim: &Simulation) -> Vec<Value> {
+    let Command::Status(args) = Cli::parse_from(["solar-controller", "status", "-o", "json"]).command else {
+        unreachable!()
+    };
+    let printed = status::show(&args, &sim.client, "", &sim.running.app.clock).await.unwrap();
+    serde_json::from_str::<Value>(&printed).unwrap()["findings"].as_array().cloned().unwrap_or_default()
+}
+
+/// Runs the command of the first finding with this `severity`, which must contain `expected`. Returns the finding.
+async fn paste(sim: &Simulation, severity: &str, expected: &str) -> Value {
+    let all = findings(sim).await;
+    let finding = all.iter().find(|it| it["severity"] == severity).unwrap_or_else(|| panic!("{all:#?}"));
+    let line = finding["advice"]["command"].as_str().unwrap();
+    assert!(line.contains(expected), "{all:#?}");
+    let words = shlex::split(line).unwrap();
+    match &words.iter().map(String::as_str).collect::<Vec<_>>()[..] {
+        ["kubectl", "annotate", "target", names @ .., "-n", namespace, change] => {
+            let (key, value) = change
+                .split_once('=')
+                .map_or((change.trim_end_matches('-'), None), |(key, it)| (key, Some(it)));
+            for name in names {
+                sim.patch(
+                    "targets",
+                    namespace,
+                    name,
+                    json!({ "metadata": { "annotations": { key: value } } }),
+                )
+                .await;
+            }
+        }
+        _ => match Cli::parse_from(&words).command {
+            Command::Rollout(it) => {
+                rollout::execute(&it, &sim.client, &sim.running.app.clock).await.unwrap();
+            }
+            Command::ConfirmRemoval(it) => confirm_removal::execute(&it, &sim.client, |_| ()).await.unwrap(),
+            other => panic!("{other:?}"),
+        },
+    }
+    pass(MOMENT * 3).await;
+    finding.clone()
+}
+
+async fn assert_ends(sim: &Simulation, severity: &str, expected: &str) {
+    paste(sim, severity, expected).await;
+    let left = findings(sim).await;
+    assert!(left.iter().all(|it| it["severity"] != severity), "{expected}: {left:#?}");
+}
+
+#[test]
+fn the_remedies_of_a_rollout_approve_resume_undo_and_skip() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1", "c-2", "r-1"]).await;
+        edit(&sim, stages(json!({ "maxSilent": 0 }), json!({ "approval": "Manual" }))).await;
+        edit(&sim, replicas(2)).await;
+        command(&sim, &["pause"]).await.unwrap();
+        paste(&sim, "waiting", "rollout resume fleet/web").await;
+        assert_ends(&sim, "waiting", "rollout approve fleet/web --revision r").await;
+        assert_eq!(counts(&sim), [2, 2, 2]);
+
+        edit(&sim, broken(3)).await;
+        assert_ends(&sim, "stuck", "rollout undo fleet/web --revision r").await;
+        assert_eq!((counts(&sim), findings(&sim).await), (vec![2, 2, 2], vec![]));
+
+        label(&sim, "c-2", SIMULATE_LABEL, "silent").await;
+        pass(Duration::from_hours(1)).await;
+        edit(&sim, replicas(4)).await;
+        assert_ends(&sim, "stuck", "rollout skip fleet/web --revision r").await;
+    });
+}
+
+#[test]
+fn the_remedies_of_a_removal_gain_time_and_confirm_it() {
+    on_paused_time(|| async {
+        let mut sim = fleet(&TARGETS).await;
+        restart(&mut sim, "controller", "second");
+        add(&sim, "db", json!({}), &TARGETS);
+        add(&sim, "cache", json!({ "maxUninstalls": 0 }), &TARGETS);
+        pass(MOMENT).await;
+
+        unbind(&sim, "db", &["r-1", "r-2"]).await;
+        pass(MOMENT).await;
+        let finding = paste(&sim, "loss", "kubectl annotate target r-1 r-2 -n fleet").await;
+        assert!(finding["message"].as_str().unwrap().contains("The delay ends in "), "{finding}");
+        pass(DELAY).await;
+        assert_eq!(having(&sim, "db"), TARGETS);
+        for target in ["r-1", "r-2"] {
+            bind(&sim, target, "db");
+            let resumed =
+                json!({ "metadata": { "annotations": { solar_api::names::SUSPEND_ANNOTATION: null } } });
+            sim.patch("targets", "fleet", target, resumed).await;
+        }
+        pass(MOMENT).await;
+        let has_left =
+            |sim: &Simulation| sim.server.objects("Event").any(|it| it["reason"] == "ReleaseLeaves");
+        assert!(findings(&sim).await.is_empty() && !has_left(&sim));
+
+        unbind(&sim, "cache", &["r-1"]).await;
+        pass(MOMENT).await;
+        let said = findings(&sim).await[0]["message"].to_string();
+        assert!(said.contains("waits for a confirmation") && !said.contains("will be removed"), "{said}");
+        let target = sim.server.objects("Target").find(|it| it["metadata"]["name"] == "r-1").unwrap();
+        let end = target["status"]["held"][0]["until"].as_str().unwrap();
+        let too_early =
+            format!("the removal delay on Target fleet/r-1 lasts until {end}, so nothing is confirmed");
+        for (arguments, expected) in [
+            (&["fleet/cache"][..], too_early.as_str()),
+            (&["fleet/cache", "--target", "fleet/r-1"], &too_early),
+            (&["--all", "--target", "fleet/r-1"], &too_early),
+            (&["fleet/db"], "no Target waits"),
+            (&["fleet/cache", "--target", "fleet/r-2"], "Target fleet/r-2 does not wait"),
+        ] {
+            let refusal = confirm(&sim, arguments).await.unwrap_err();
+            assert!(refusal.starts_with(expected), "{arguments:?}: {refusal}");
+        }
+        pass(DELAY).await;
+        assert_ends(&sim, "waiting", "confirm-removal fleet/cache").await;
+        assert_eq!((having(&sim, "cache"), has_left(&sim)), (vec!["c-1", "r-2", "r-3"], true));
+    });
+}
+
+#[test]
+fn a_confirmation_says_that_it_leaves_out_the_targets_in_their_delay() {
+    on_paused_time(|| async {
+        let mut sim = fleet(&TARGETS).await;
+        restart(&mut sim, "controller", "second");
+        add(&sim, "db", json!({ "maxUninstalls": 0 }), &TARGETS);
+        pass(MOMENT).await;
+        unbind(&sim, "db", &["r-1"]).await;
+        pass(2 * DELAY).await;
+        unbind(&sim, "db", &["r-2"]).await;
+        pass(MOMENT).await;
+        let target = sim.server.objects("Target").find(|it| it["metadata"]["name"] == "r-2").unwrap();
+        let end = target["status"]["held"][0]["until"].as_str().unwrap();
+
+        let said = confirm(&sim, &["fleet/db"]).await.unwrap();
+        assert!(said[1].contains(&format!("The last delay ends at {end}, on Target fleet/r-2.")), "{said:?}");
+        assert_eq!(said[2], "The removal from 1 Target is confirmed.");
+        pass(2 * DELAY).await;
+        assert_eq!(having(&sim, "db"), ["c-1", "r-2", "r-3"]);
+
+        let said = confirm(&sim, &["fleet/db"]).await.unwrap();
+        assert_eq!(said[1..], ["The removal from 1 Target is confirmed."]);
+        assert_eq!(having(&sim, "db"), ["c-1", "r-3"]);
+    });
+}
