@@ -18,10 +18,9 @@ use object_actors::{Spawner, Verdict};
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation, RegistryStore};
 use serde_json::json;
 use solar_core::component_version::availability::{Lane, Turns};
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
-use test_support::Simulation;
-use test_support::availability;
+use solar_core::naming::object::ObjectName;
+use solar_core::time::moment::Moment;
+use test_support::{Simulation, availability};
 use tokio::time::Instant;
 
 const VERSIONS: usize = 30_000;

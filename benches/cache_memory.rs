@@ -24,8 +24,8 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_binding::CachedRenderBinding;
 use solar_core::render_task::CachedRenderTask;
-use solar_core::target::CachedTarget;
-use solar_core::triggers::Triggers;
+use solar_core::store::triggers::Triggers;
+use solar_core::targets::CachedTarget;
 
 fn main() {
     let number = std::env::args().nth(1).and_then(|targets| targets.parse().ok());

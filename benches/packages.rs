@@ -26,12 +26,12 @@ use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
 use solar_controller::adapters::kubernetes::{Api, bounded};
 use solar_controller::runtime::threads;
-use solar_core::actor::ActorKey;
 use solar_core::component::CachedComponent;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{PackageStep, View, next};
-use solar_core::protection::COMPONENT_PROTECTION;
+use solar_core::relations::protection::COMPONENT_PROTECTION;
+use solar_core::store::actor::ActorKey;
 use tokio::sync::Notify;
 
 // The allocator that the program uses.

@@ -3,9 +3,9 @@
 mod simulated {
     use futures::FutureExt as _;
     use object_actors::ReconcileReason;
-    use solar_core::actor::ActorKey;
-    use solar_core::object::ObjectName;
-    use solar_core::protection::COMPONENT_PROTECTION;
+    use solar_core::naming::object::ObjectName;
+    use solar_core::relations::protection::COMPONENT_PROTECTION;
+    use solar_core::store::actor::ActorKey;
     use test_support::debug_pages::{ask, text};
     use test_support::{Simulation, on_paused_time, test_servers};
 

@@ -11,9 +11,9 @@ use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
 use solar_controller::adapters::kubernetes::{Api, bounded};
 use solar_controller::cli::dev::examples;
-use solar_core::cache::Cache;
-use solar_core::condition;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition;
+use solar_core::store::cache::Cache;
 
 const RELEASES: [(&str, &str); 3] =
     [("one", "podinfo-6.7.0"), ("two", "podinfo-6.7.1"), ("three", "podinfo-6.8.0")];

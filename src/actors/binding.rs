@@ -13,17 +13,17 @@ use solar_api::conditions::accepted;
 use solar_api::names::{
     REGISTRY_BINDING_FINALIZER, REGISTRY_REF_FINALIZER, RELEASE_BINDING_FINALIZER, RELEASE_REF_FINALIZER,
 };
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::binding::may_wait_for_target;
-use solar_core::cache::{Cache, HasTable};
-use solar_core::condition::Wanted;
-use solar_core::object::{Meta, ObjectName};
-use solar_core::pending::PostponedWrite;
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::registry_binding::{CachedRegistryBinding, REGISTRY_BINDING};
 use solar_core::release_binding::{CachedReleaseBinding, RELEASE_BINDING};
-use solar_core::summary::{Summary, observed_generation};
-use solar_core::table::{CachedObject as _, HasMeta as _};
-use solar_core::target::TARGET;
+use solar_core::reporting::binding::may_wait_for_target;
+use solar_core::reporting::condition::Wanted;
+use solar_core::reporting::summary::{Summary, observed_generation};
+use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::store::cache::{Cache, HasTable};
+use solar_core::store::pending::PostponedWrite;
+use solar_core::store::table::{CachedObject as _, HasMeta as _};
+use solar_core::targets::TARGET;
 
 use super::shared::app::App;
 use super::shared::error::{ReconcileError, or_keep};

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use object_actors::{Action, Context, Reconciler};
 use solar_api::names::{COMPONENT_REF_FINALIZER, COMPONENT_VERSION_FINALIZER};
 use solar_api::{Component, ComponentVersion};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
 use solar_core::component_version::availability::{self, AvailabilityStep, Finding, Now, Subject};
 use solar_core::component_version::{COMPONENT_VERSION, CachedComponentVersion};
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::object::{Meta, ObjectName};
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
 
 use super::shared::app::App;
 use super::shared::error::ReconcileError;

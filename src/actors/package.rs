@@ -12,10 +12,7 @@ use object_actors::{Action, Context, Reconciler};
 use serde_json::json;
 use solar_api::names::{HIGHEST_REVISION_ANNOTATION, LATEST_REVISION_LABEL};
 use solar_api::{PackageRevision, PackageRevisionResources};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::event::NewEvent;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::package_revision::queue::Queue;
 use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, highest, label_step};
 use solar_core::package_revision::workspace::cached_conflict;
@@ -23,8 +20,11 @@ use solar_core::package_revision::{
     CachedPackageRevision, ContentMeta, PACKAGE, PACKAGE_REVISION, RenderedContent, content_patch, helm,
     manifest, pinned,
 };
-use solar_core::pending::{PendingWrite, WATCH_LAG, is_overdue, settle};
-use solar_core::table::IndexKey;
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::store::pending::{PendingWrite, WATCH_LAG, is_overdue, settle};
+use solar_core::store::table::IndexKey;
 
 use super::shared::app::App;
 use super::shared::error::{ReconcileError, or_keep};

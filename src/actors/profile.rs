@@ -8,15 +8,15 @@ use object_actors::{Action, Context, Reconciler};
 use serde_json::json;
 use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_api::{Profile, Release, ReleaseBinding};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::labels;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::labels;
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::profile::{
     self, BindingStep, CHECK_AGAIN, CachedProfile, CreatedBindings, PROFILE, PROFILE_BINDINGS, Refusals,
 };
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::table::IndexKey;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
 
 use super::shared::app::App;
 use super::shared::error::{ReconcileError, or_keep};

@@ -9,18 +9,18 @@ use object_actors::{Action, Context, Reconciler};
 use oci_registry::{Endpoint, check_deletion};
 use solar_api::conditions::{registry_ready, summary};
 use solar_api::{Registry, RegistryStatus};
-use solar_core::actor::ActorKey;
-use solar_core::backoff::FailedCheck;
-use solar_core::cache::Cache;
-use solar_core::condition::{self, Status};
-use solar_core::credential::CredentialError;
+use solar_core::access::credential::CredentialError;
 use solar_core::delivery::cause::Cause;
-use solar_core::event::NewEvent;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::{
     self, CachedRegistry, Checked, Extent, Finding, PROBLEM_EVENT, READY_EVENT, REGISTRY, RegistryStep, Scope,
 };
-use solar_core::summary::observed_generation;
+use solar_core::reporting::condition::{self, Status};
+use solar_core::reporting::event::NewEvent;
+use solar_core::reporting::summary::observed_generation;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::time::backoff::FailedCheck;
 use tokio::time::error::Elapsed;
 
 use super::shared::access::{self, AccessError};

@@ -5,16 +5,16 @@ use std::time::Duration;
 
 use object_actors::{Action, Context, ReconcileReason, Reconciler};
 use solar_api as api;
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::condition;
-use solar_core::event::NewEvent;
-use solar_core::moment::Moment;
-use solar_core::object::{ObjectName, RESTORE_LABEL};
-use solar_core::target::restore_labels::{
+use solar_core::naming::object::{ObjectName, RESTORE_LABEL};
+use solar_core::reporting::condition;
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::targets::restore_labels::{
     RESTORE, RestoreProgress, RestoreStep, awaited, interval, labelled, without_label,
 };
-use solar_core::target::{RestoredKind, RestoredObject, TARGET};
+use solar_core::targets::{RestoredKind, RestoredObject, TARGET};
+use solar_core::time::moment::Moment;
 
 use super::shared::app::App;
 use super::shared::error::{ReconcileError, or_keep};

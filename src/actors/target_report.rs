@@ -5,12 +5,12 @@ use std::convert::Infallible;
 
 use object_actors::{Action, Context, ReconcileReason, Reconciler};
 use solar_api::TargetReport;
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::RENDER_ARTIFACT;
-use solar_core::target::TARGET;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
 use solar_core::target_report::{self, CachedReport, TARGET_REPORT, Unfetched};
+use solar_core::targets::TARGET;
 
 use super::discovery;
 use super::shared::app::App;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use solar_core::moment::Moment;
+use solar_core::time::moment::Moment;
 use tokio::time::Instant;
 
 /// The source of wall time.

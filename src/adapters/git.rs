@@ -3,7 +3,7 @@
 use allowance::{Allowance, Exceeded};
 use git_folder::{Client, Error, ErrorKind, Limits, Login, Source};
 use krm::{Package, Upstream};
-use solar_core::escape;
+use solar_core::reporting::escape;
 
 use super::cpu::Cpu;
 

@@ -9,7 +9,7 @@ use kube::Client;
 use kube::api::{Api, PatchParams, PostParams};
 use serde_json::json;
 use solar_api::{TargetReport, TargetReportSpec};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::target_report::{DEFAULT_INTERVAL, arrival};
 use solar_report::{Flux, HelmRelease, OciRepository};
 use tokio::sync::watch::{Receiver, Sender};

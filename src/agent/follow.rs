@@ -98,7 +98,7 @@ pub(super) async fn follow<S: Store>(source: Source<'_>, to: &S, rng: fastrand::
             None => log.failed(&what, problem.to_string()),
         }
         to.lose(problem);
-        if began.elapsed() > solar_core::retry::FORGIVEN_AFTER {
+        if began.elapsed() > solar_core::time::retry::FORGIVEN_AFTER {
             retries.reset();
         }
         tokio::time::sleep(retries.next_delay()).await;

@@ -25,7 +25,7 @@ use kube::Client;
 use kube::api::ApiResource;
 use kube::runtime::watcher;
 use serde_json::Value;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::target_report;
 use solar_report::WorkloadKind;
 use tokio::sync::watch;

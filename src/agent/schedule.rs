@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use solar_api::{ChartState, Health, HealthState, TargetReportSpec};
-use solar_core::moment::Moment;
-use solar_core::retry;
+use solar_core::time::moment::Moment;
+use solar_core::time::retry;
 
 /// How long a finished change waits for the rest of its events.
 const SETTLED: Duration = Duration::from_millis(100);

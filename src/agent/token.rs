@@ -13,7 +13,7 @@ use kube::api::{Api, Patch, PatchParams, PostParams};
 use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::TargetReport;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::target_report::{TOKEN_ANNOTATION, Validity};
 
 use super::{Agent, ProblemLog};

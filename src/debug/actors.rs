@@ -12,9 +12,9 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::{ReconcileReason, Snapshot};
 use serde::Serialize;
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::condition::fit_text;
-use solar_core::table::CachedObject;
+use solar_core::reporting::condition::fit_text;
+use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::store::table::CachedObject;
 use tokio::time::Instant;
 
 use super::filter::{Filter, Sort};
@@ -405,9 +405,9 @@ fn waits_for(running: &Running, kind: ActorKind, snapshot: &Snapshot) -> Option<
 
 #[cfg(test)]
 mod tests {
-    use solar_core::object::ObjectName;
+    use solar_core::naming::object::ObjectName;
     use solar_core::release::RELEASE;
-    use solar_core::target::TARGET;
+    use solar_core::targets::TARGET;
 
     use super::*;
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use solar_core::cache::Cache;
-use solar_core::grant;
-use solar_core::table::HasMeta;
+use solar_core::relations::grant;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::HasMeta;
 use solar_explain::{Cause, referred};
 
 use super::parts::Parts;
@@ -100,7 +100,7 @@ impl Blockers {
 mod tests {
     use serde_json::{Value, json};
     use solar_api::{Profile, Release, ReleaseBinding};
-    use solar_core::object::ObjectName;
+    use solar_core::naming::object::ObjectName;
     use solar_core::profile::CachedProfile;
     use solar_core::release::CachedRelease;
     use solar_core::release_binding::CachedReleaseBinding;

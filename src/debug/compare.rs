@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::Serialize;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::cache::Cache;
 use tokio::time::timeout;
 
 use super::page::{Mark, Value};

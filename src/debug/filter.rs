@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use solar_core::actor::{ActorKey, ActorKind};
+use solar_core::store::actor::{ActorKey, ActorKind};
 
 use super::actors::PASSIVATED;
 use crate::actors::root::kinds;
@@ -201,7 +201,7 @@ fn one_of<T>(
 
 #[cfg(test)]
 mod tests {
-    use solar_core::target::TARGET;
+    use solar_core::targets::TARGET;
 
     use super::*;
 

@@ -8,9 +8,9 @@ use object_actors::{ReconcileReason, Snapshot};
 use serde::Serialize;
 use solar_api::conditions::installed::UP_TO_DATE;
 use solar_api::conditions::{deliverable, ready};
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::table::IndexKey;
-use solar_core::target::TARGET;
+use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::store::table::IndexKey;
+use solar_core::targets::TARGET;
 use solar_explain::Object;
 use tokio::time::Instant;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use object_actors::Snapshot;
 use serde::Serialize;
-use solar_core::actor::ActorKind;
-use solar_core::target::TARGET;
+use solar_core::store::actor::ActorKind;
+use solar_core::targets::TARGET;
 use tokio::time::Instant;
 
 use super::View;

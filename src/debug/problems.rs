@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::actor::ActorKey;
 use solar_explain::advice::{self, Advice};
 
 use super::page::{Mark, Value, advice_lines};
@@ -418,7 +418,7 @@ mod tests {
     fn link(what: &str, since: Option<Timestamp>, is_shared: bool) -> Link {
         let object = what.split_once(" fleet/").and_then(|(kind, name)| {
             Some(solar_explain::Object::new(
-                solar_core::cache::Cache::kind(kind)?,
+                solar_core::store::cache::Cache::kind(kind)?,
                 &ObjectName::new("fleet", name),
             ))
         });

@@ -4,12 +4,12 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::PastReconcile;
 use serde::Serialize;
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::hash::PayloadHash;
-use solar_core::object::ObjectName;
+use solar_core::naming::hash::PayloadHash;
+use solar_core::naming::object::ObjectName;
 use solar_core::profile::PROFILE_BINDINGS;
-use solar_core::table::CachedObject;
-use solar_core::target::restore_labels::RESTORE;
+use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::store::table::CachedObject;
+use solar_core::targets::restore_labels::RESTORE;
 
 use super::actors::{COLUMNS, Row, stage};
 use super::compare::Comparison;

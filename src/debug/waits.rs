@@ -3,10 +3,10 @@
 use jiff::Timestamp;
 use object_actors::Snapshot;
 use serde::Serialize;
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_task::{CachedRenderTask, RENDER_TASK};
-use solar_core::target::TARGET;
+use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::targets::TARGET;
 use solar_explain::advice::{self, Advice};
 use solar_explain::{Cause, Explanation, Facts, Object, explain};
 use solar_terminal::counted;
@@ -162,7 +162,7 @@ impl Sources<'_> {
             (Some(explanation), _) => self.follow(&mut chain, key, explanation),
             (None, TARGET | RENDER_TASK) if cached.is_none() => ends("does not exist"),
             (None, TARGET) => {
-                let since = cached.and_then(|target| solar_core::target::since(&target.conditions()));
+                let since = cached.and_then(|target| solar_core::targets::since(&target.conditions()));
                 chain.push(Link::object(kind, &key.object, "is ready", since));
             }
             (None, RENDER_TASK) => ends("has pushed its chart"),
@@ -301,13 +301,13 @@ mod tests {
     use serde_json::{Value, json};
     use solar_api as api;
     use solar_api::conditions::{bootstrap_ready, releases_rendered};
-    use solar_core::cache::Cache;
     use solar_core::package_revision::{CachedPackageRevision, PACKAGE, PACKAGE_REVISION};
-    use solar_core::protection::REGISTRY_PROTECTION;
     use solar_core::registry::{CachedRegistry, REGISTRY};
+    use solar_core::relations::protection::REGISTRY_PROTECTION;
     use solar_core::release_binding::{CachedReleaseBinding, RELEASE_BINDING};
     use solar_core::render_artifact::CachedRenderArtifact;
-    use solar_core::target::CachedTarget;
+    use solar_core::store::cache::Cache;
+    use solar_core::targets::CachedTarget;
     use tokio::time::Instant;
 
     use super::*;

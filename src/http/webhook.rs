@@ -13,8 +13,8 @@ use sha2::{Digest as _, Sha256};
 use solar_api::Registry;
 use solar_api::names::WEBHOOK_HINTS_ANNOTATION;
 use solar_core::discovery::{self, Hints};
-use solar_core::object::{Meta, ObjectName};
-use solar_core::table::IndexKey;
+use solar_core::naming::object::{Meta, ObjectName};
+use solar_core::store::table::IndexKey;
 use tokio::net::TcpListener;
 
 use crate::actors::discovery::deliver;

@@ -2,8 +2,8 @@
 
 use actix::Message;
 use solar_core::component_version::availability::Lane;
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::time::moment::Moment;
 
 /// Requests a check of a ComponentVersion's descriptor. The answers are two [`ComponentVersionMessage`]s: one
 /// immediately, and one when the check has ended. Repeating the request while the check is queued or running has no

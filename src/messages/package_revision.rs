@@ -1,8 +1,8 @@
 //! Messages to the actor of a PackageRevision.
 
 use solar_core::package_revision::CachedPackageContent;
-use solar_core::pending::PendingWrite;
 use solar_core::render_task::JobOutcome;
+use solar_core::store::pending::PendingWrite;
 
 use super::render_pool::Admission;
 

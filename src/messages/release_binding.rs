@@ -1,6 +1,6 @@
 //! Messages to the actor of a ReleaseBinding.
 
-use solar_core::condition::Wanted;
+use solar_core::reporting::condition::Wanted;
 
 /// A message to the actor of a ReleaseBinding, from the actor of its Target.
 #[derive(Clone, Debug, PartialEq, Eq)]

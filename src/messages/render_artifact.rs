@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use solar_api::ChartSignatures;
-use solar_core::coordinates::Coordinates;
-use solar_core::object::ObjectName;
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{Owner, PushDecision, PushRequest, Written};
 use solar_core::render_binding::Replaced;
 use tokio::sync::oneshot;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::Message;
-use solar_core::actor::ActorKey;
 use solar_core::render_task::{JobOutcome, Origin};
+use solar_core::store::actor::ActorKey;
 use tokio::time::Instant;
 
 /// Something that is rendered and pushed, such as the chart of a RenderTask.

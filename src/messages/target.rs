@@ -1,7 +1,7 @@
 //! Messages to the actor of a Target.
 
-use solar_core::object::ObjectName;
-use solar_core::target::BindAnswer;
+use solar_core::naming::object::ObjectName;
+use solar_core::targets::BindAnswer;
 
 /// A message to the actor of a Target, from the actor of a RenderArtifact.
 #[derive(Clone, Debug, PartialEq, Eq)]

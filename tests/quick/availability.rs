@@ -5,9 +5,9 @@ use std::time::Duration;
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation, RegistryStore};
 use serde_json::json;
-use solar_core::actor::ActorKey;
 use solar_core::component_version::COMPONENT_VERSION;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::actor::ActorKey;
 use test_support::availability::{self, HOST, NAMESPACE, REPOSITORY, reason};
 use test_support::{Simulation, on_paused_time};
 

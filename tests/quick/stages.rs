@@ -5,9 +5,9 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use serde_json::{Value, json};
 use solar_api::names::{ROLLOUT_ANNOTATION, SIMULATE_LABEL, SUSPEND_ANNOTATION};
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
-use solar_core::target::TARGET;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::actor::ActorKey;
+use solar_core::targets::TARGET;
 use test_support::fleet::{
     MOMENT, broken, command, counts, edit, fleet, join, label, lose_status, message, reason, release,
     replicas, stages, values,

@@ -72,8 +72,10 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
             sim.server.objects(kind).all(|object| {
                 let [namespace, name, version] = ["namespace", "name", "resourceVersion"]
                     .map(|field| object["metadata"][field].as_str().unwrap());
-                let cached =
-                    cache.table(kind).unwrap().get(&solar_core::object::ObjectName::new(namespace, name));
+                let cached = cache
+                    .table(kind)
+                    .unwrap()
+                    .get(&solar_core::naming::object::ObjectName::new(namespace, name));
                 cached.is_some_and(|it| *it.meta().resource_version == *version)
             })
         })

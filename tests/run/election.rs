@@ -16,7 +16,7 @@ use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::kubernetes::{Elector, LeaseName, bounded};
 use solar_controller::adapters::leadership::Leadership;
 use solar_controller::adapters::rng;
-use solar_core::lease::LeaseTimes;
+use solar_core::time::lease::LeaseTimes;
 use test_support::on_paused_time;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

@@ -5,8 +5,8 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultRule, Verb};
 use solar_controller::actors::root::State;
 use solar_controller::adapters::kubernetes::Regarding;
-use solar_core::event::NewEvent;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::event::NewEvent;
 use test_support::{Simulation, on_paused_time};
 use tokio::time::Instant;
 

@@ -6,8 +6,8 @@ use flux_model::{Cause, Cluster, Event};
 use oci_registry::Digest;
 use serde_json::Value;
 use solar_controller::cli::dev::cluster::StoredCharts;
-use solar_core::layout;
-use solar_core::object::ObjectName;
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
 
 use crate::registries::Registries;
 

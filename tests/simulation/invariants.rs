@@ -7,8 +7,9 @@ use std::time::Duration;
 use oci_embedded::{Fault, Presented, RegistryOperation, RegistryStore, RequestInfo};
 use oci_registry::Digest;
 use serde_json::Value;
-use solar_core::object::ObjectName;
-use solar_core::{layout, names};
+use solar_core::charts::layout;
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 
 use crate::deletions::{is_bound_too_late, may_miss};
 use crate::fleet::{self, OWN_KINDS, USER_KINDS};

@@ -96,7 +96,7 @@ impl Story {
 
     /// Returns a summary of the run and the controller's writes, or the message of the failed check.
     fn run(self, seed: u64, keep: Keep) -> Result<(String, Vec<String>), String> {
-        solar_core::memo::audit();
+        solar_core::store::memo::audit();
         match self {
             Self::Fleet => {
                 story::run(seed, keep).map(|(report, writes)| (format!("{:?}", report.summary), writes))

@@ -64,7 +64,7 @@ impl Story {
                 format!(
                     "{} writes {}",
                     writes.len(),
-                    solar_core::hash::sha256_hex(writes.join("\n").as_bytes())
+                    solar_core::naming::hash::sha256_hex(writes.join("\n").as_bytes())
                 )
             }
             // One failed check must not cost the digests of all other seeds.

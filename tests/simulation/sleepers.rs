@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use object_actors::ReconcileReason;
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::RELEASE;
+use solar_core::store::actor::ActorKey;
 use test_support::Simulation;
 use test_support::scene::pass;
 

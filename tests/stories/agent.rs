@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::kubernetes::bounded;
 use solar_controller::agent::{Agent, Connect};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use test_support::flux_objects::{crds, deployment, flux_crds, level, pod, release};
 use test_support::scene::pass;
 use test_support::{object, on_paused_time, test_servers};

@@ -12,10 +12,10 @@ use oci_registry::{Artifact, Reference};
 use serde_json::{Value, json};
 use solar_controller::actors::shared::app::Options;
 use solar_controller::messages::render_artifact::{ArtifactMessage, HeldTicket};
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::coordinates::Coordinates;
-use solar_core::object::ObjectName;
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{PushDecision, PushRequest, RENDER_ARTIFACT};
+use solar_core::store::actor::{ActorKey, ActorKind};
 use test_support::scene::{
     HERE, RELEASE, Traffic, Writes, add_sibling, assert_sibling_lives, delete_target, install_platform,
     install_target, is_ready, kill_and_start, object, pass, ready, ready_checking_tags_every, tag,

@@ -79,7 +79,7 @@ fn a_conflicting_binding_is_not_touched_and_the_next_free_name_is_used() {
         let made = sim.server.get_object("RenderBinding", "fleet", &binding).unwrap();
         install_target(&sim, "one", "charts");
         until_ready_at_once(&sim).await;
-        let next = solar_core::names::bindings(&artifact, "one").nth(1).unwrap();
+        let next = solar_core::naming::names::bindings(&artifact, "one").nth(1).unwrap();
         assert_eq!(name_of(&binding_of(&sim, &artifact)), next);
         delete_target(&sim, "one").await;
         sim.until("the Target's own binding is gone", |sim| sim.server.count("RenderBinding") == 1).await;
@@ -93,7 +93,9 @@ fn colliding_targets(artifact: &str) -> [String; 2] {
     let mut seen = std::collections::HashMap::new();
     for number in 0.. {
         let target = format!("edge-{number}");
-        if let Some(other) = seen.insert(solar_core::names::binding(artifact, &target), target.clone()) {
+        if let Some(other) =
+            seen.insert(solar_core::naming::names::binding(artifact, &target), target.clone())
+        {
             return [other, target];
         }
     }
@@ -283,7 +285,7 @@ fn an_artifact_with_another_spelling_of_the_hostname_is_replaced_without_deletin
             let mut artifact = release_artifact(&sim);
             let ours = name_of(&artifact);
             let (repository, tag) = (artifact["spec"]["repository"].clone(), artifact["spec"]["tag"].clone());
-            let theirs = solar_core::names::artifact(
+            let theirs = solar_core::naming::names::artifact(
                 "fleet",
                 &base_url,
                 repository.as_str().unwrap(),
@@ -305,7 +307,7 @@ fn an_artifact_with_another_spelling_of_the_hostname_is_replaced_without_deletin
             }
             artifact["metadata"]["name"] = json!(theirs);
             artifact["spec"]["baseURL"] = json!(base_url);
-            binding["metadata"]["name"] = json!(solar_core::names::binding(&theirs, "one"));
+            binding["metadata"]["name"] = json!(solar_core::naming::names::binding(&theirs, "one"));
             binding["spec"]["renderArtifactRef"]["name"] = json!(theirs);
             sim.server.install(artifact).unwrap();
             sim.server.install(binding).unwrap();

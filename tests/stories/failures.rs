@@ -7,7 +7,7 @@ use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, Fault, RegistryOperation};
 use serde_json::{Value, json};
 use solar_controller::actors::shared::app::Options;
-use solar_core::interruption;
+use solar_core::time::interruption;
 use test_support::scene::{
     Traffic, failure, install_platform, install_target, is_ready, kill_and_start, object, pass, ready,
     registry, secret, succeeded, task, until_failed,

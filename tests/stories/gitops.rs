@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use solar_controller::actors::shared::app::Options;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::render_task::RENDER_TASK;
-use solar_core::target::TARGET;
+use solar_core::targets::TARGET;
 use test_support::scene::{
     HERE, delete_target, install_platform, is_ready, kill_and_start, object, pass, ready, until_all_gone,
 };

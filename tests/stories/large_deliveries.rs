@@ -3,15 +3,14 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::RELEASE;
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::render_task::RENDER_TASK;
-use test_support::fleet as reporting;
+use solar_core::store::actor::ActorKey;
 use test_support::scene::{install_platform, is_ready, object, pass};
-use test_support::{Simulation, on_paused_time};
+use test_support::{Simulation, fleet as reporting, on_paused_time};
 use tokio::time::Instant;
 
 use super::request_counts::{requests, start_behind};

@@ -6,9 +6,9 @@ use std::time::Duration;
 use oci_embedded::{Fault, RegistryOperation};
 use serde_json::json;
 use solar_controller::actors::shared::app::Options;
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
-use solar_core::target::TARGET;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::actor::ActorKey;
+use solar_core::targets::TARGET;
 use test_support::scene::{install_platform, install_target, is_ready, object, pass};
 use test_support::{Simulation, on_paused_time, options, test_servers, without_passivation};
 

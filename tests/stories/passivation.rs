@@ -7,9 +7,9 @@ use kube_embedded::{Fault as ApiFault, FaultRule, Verb, WatchFault};
 use object_actors::ReconcileReason;
 use oci_embedded::Access;
 use serde_json::json;
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release_binding::RELEASE_BINDING;
+use solar_core::store::actor::ActorKey;
 use test_support::scene::{install_platform, install_target, is_ready, pass, ready};
 use test_support::{Simulation, on_paused_time, options, test_servers};
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb, WatchFault};
 use serde_json::{Value, json};
 use solar_api::names as finalizers;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use test_support::scene::{self, HERE, object};
 use test_support::{Simulation, on_paused_time, options, test_servers};
 
@@ -529,7 +529,7 @@ fn a_profile_does_not_touch_another_owners_binding_that_has_the_name_it_would_us
         until_condition(&sim, "Profile", "canary", "Ready", "True Bound").await;
         let uid = sim.server.get_object("Profile", "fleet", "canary").unwrap()["metadata"]["uid"].clone();
         let target = ObjectName::new("fleet", "two");
-        let name = solar_core::names::profile_binding("canary", uid.as_str().unwrap(), &target);
+        let name = solar_core::naming::names::profile_binding("canary", uid.as_str().unwrap(), &target);
         let spec = json!({ "targetRef": { "name": "elsewhere" }, "releaseRef": { "name": "web" } });
         sim.server.install(object("ReleaseBinding", "fleet", &name, spec.clone())).unwrap();
         sim.patch("targets", "fleet", "two", json!({ "metadata": { "labels": { "ring": "canary" } } })).await;

@@ -9,8 +9,8 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use serde_json::{Value, json};
 use solar_api::names;
 use solar_controller::adapters::kubernetes::Regarding;
-use solar_core::event::NewEvent;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::event::NewEvent;
 use test_support::scene::{self, HERE, install_platform, install_target, is_ready, object, pass, ready};
 use test_support::{Simulation, on_paused_time};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, Fault, RegistryOperation};
 use serde_json::{Value, json};
-use solar_core::names;
+use solar_core::naming::names;
 use test_support::scene::{
     HERE, RELEASE, Traffic, delete_target, install_platform, install_target, is_ready, object, pass, ready,
     tag, until_all_gone,

@@ -12,9 +12,9 @@ use solar_controller::actors::shared::app::Options;
 use solar_controller::agent;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::dev::clusters;
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
-use solar_core::target::TARGET;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::actor::ActorKey;
+use solar_core::targets::TARGET;
 use test_support::scene::{
     HERE, delete_target, install_platform, install_target, kill_and_start, object, pass, ready, registry,
 };

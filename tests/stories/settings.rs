@@ -6,7 +6,7 @@ use kube_embedded::{Fault, FaultPlan};
 use serde_json::{Value, json};
 use solar_api::names::{CONFIRM_REMOVAL_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_controller::agent;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use test_support::scene::{HERE, kill_and_start, object, pass, ready};
 use test_support::{Simulation, on_paused_time, options};
 

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
-use solar_core::target::TARGET;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::actor::ActorKey;
+use solar_core::targets::TARGET;
 use test_support::scene::{object, pass, registry, secret};
 use test_support::{Simulation, on_paused_time, test_servers, without_passivation};
 

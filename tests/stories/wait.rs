@@ -6,7 +6,7 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use serde_json::{Value, json};
 use solar_api::names::{SIMULATE_LABEL, SUSPEND_ANNOTATION};
 use solar_controller::actors::root::Running;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_pipeline::wait::{Format, Which};
 use test_support::fleet::{broken, command, counts, edit, label, release, replicas, stages};
 use test_support::scene::{pass, registry, secret};

@@ -10,7 +10,7 @@ use oci_embedded::{Fault, RegistryOperation};
 use oci_registry::Digest;
 use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::StoredCharts;
-use solar_core::layout;
+use solar_core::charts::layout;
 use test_support::scene::{HERE, install_platform, install_target, is_ready, kill_and_start, object, pass};
 use test_support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use oci_registry::{Digest, InvalidName};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::component_version::availability::{Checked, Finding, Subject, subject};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use crate::actors::shared::access;
 use crate::actors::shared::app::App;

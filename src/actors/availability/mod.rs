@@ -15,12 +15,12 @@ use std::time::Duration;
 use actix::fut::ActorFutureExt;
 use actix::{Actor, AsyncContext, Context, Handler, SpawnHandle, Supervised, WrapFuture};
 use object_actors::{Died, guard};
-use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::component_version::availability::{Checked, Finding, Turn, Turns};
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
-use solar_core::retry::FORGIVEN_AFTER;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::time::moment::Moment;
+use solar_core::time::retry::FORGIVEN_AFTER;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 

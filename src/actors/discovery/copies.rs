@@ -7,10 +7,10 @@ use oci_registry::{Artifact, Digest, chart_layer};
 use solar_api::ComponentVersion;
 use solar_api::conditions::chart_available::{COPY_LOST, TYPE};
 use solar_core::component_version::{CachedComponentVersion, ChartCopy};
-use solar_core::condition::{self, Wanted};
 use solar_core::discovery::SkipReason::InvalidChart;
 use solar_core::discovery::{COPY_TAG_PREFIX, Skip};
-use solar_core::object::Meta;
+use solar_core::naming::object::Meta;
+use solar_core::reporting::condition::{self, Wanted};
 
 use super::objects::write;
 use super::ocm;

@@ -7,8 +7,8 @@ use solar_api::PackageRevisionResources;
 use solar_core::component::from_git;
 use solar_core::component::package::Destination;
 use solar_core::discovery::Skip;
-use solar_core::names;
-use solar_core::object::ObjectName;
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 use solar_core::package_revision::source::Files;
 
 use super::objects::write;

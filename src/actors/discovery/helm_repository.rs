@@ -10,13 +10,14 @@ use oci_registry::{Artifact, Digest, File, OciErrorKind, Reference, chart_layer}
 use serde_json::json;
 use solar_api::names::INDEX_DIGEST_ANNOTATION;
 use solar_api::{ComponentVersion, HelmRepository};
+use solar_core::access::host;
+use solar_core::charts::layout;
 use solar_core::component::package::Destination;
 use solar_core::component_version::{CachedComponentVersion, ChartCopy};
 use solar_core::discovery::SkipReason::{InvalidChart, Unavailable};
 use solar_core::discovery::{self, Outcome, Skip};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::{CachedRegistry, serving};
-use solar_core::{host, layout};
 use url::Url;
 
 use super::objects::{self, Found};

@@ -18,9 +18,9 @@ use solar_api::{
 };
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::condition::{self, Wanted, fit_text};
 use solar_core::discovery::{self, Change, Location, Outcome, Scope, Skip, names};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition::{self, Wanted, fit_text};
 
 use super::source::{Repository, unavailable};
 use crate::actors::shared::app::App;

@@ -8,9 +8,11 @@ use component_model::template::{self, MAX_TEMPLATE};
 use component_model::{Access, ChartMetadata, Descriptor, ImageReference, Invalid, Resource};
 use oci_registry::{Digest, Manifest, Reference};
 use solar_api::ResourceAccess;
+use solar_core::access::host;
+use solar_core::charts::layout;
 use solar_core::discovery::SkipReason::{InvalidChart, InvalidDescriptor, InvalidValuesTemplate};
 use solar_core::discovery::{Location, Scope, Skip, names};
-use solar_core::{host, layout, registry};
+use solar_core::registry;
 
 use super::copies;
 use super::objects::{Found, helm};

@@ -15,18 +15,20 @@ use solar_api::{
     Component, ComponentVersion, LocalReference, PackageRevision, PackageRevisionResources, RenderArtifact,
     RenderArtifactSpec, RenderBinding, RenderBindingSpec,
 };
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
 use solar_core::component::package::{self, Destination, PACKAGE_CHARTS, Plan, Revision};
 use solar_core::component::{CachedComponent, from_git};
 use solar_core::discovery::{self, Skip, SkipReason};
-use solar_core::hash::hash8;
-use solar_core::moment::Moment;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::hash::hash8;
+use solar_core::naming::names;
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{ContentMeta, content_hash};
 use solar_core::render_artifact::CachedRenderArtifact;
-use solar_core::{condition, names, retry};
+use solar_core::reporting::condition;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::time::moment::Moment;
+use solar_core::time::retry;
 use solar_render::RenderedChart;
 
 use super::doubts::{refuse_emptied, refuse_renumbered};

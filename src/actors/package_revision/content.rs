@@ -2,7 +2,7 @@
 
 use package_core::outcome;
 use solar_api::{PackageRevisionResources, RenderStatus};
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::package_revision::CachedPackageContent;
 
 use crate::actors::shared::app::App;

@@ -7,7 +7,7 @@ use object_actors::Action;
 use package_core::files::{Created, Published};
 use solar_api::names::RENDERED_CONTENT_ANNOTATION;
 use solar_api::{PackageRevision, PackageRevisionResources};
-use solar_core::event::NewEvent;
+use solar_core::naming::labels;
 use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
@@ -15,7 +15,9 @@ use solar_core::package_revision::{
     pinned,
 };
 use solar_core::render_task::{Fault, JobOutcome};
-use solar_core::{condition, escape, labels, retry};
+use solar_core::reporting::event::NewEvent;
+use solar_core::reporting::{condition, escape};
+use solar_core::time::retry;
 
 use super::{Ctx, report};
 use crate::actors::package_revision::git::{self, Download, Fetched};

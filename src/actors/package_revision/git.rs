@@ -6,10 +6,10 @@ use git_folder::{ErrorKind, Login, Source};
 use k8s_openapi::api::core::v1::Secret;
 use solar_api::names::GIT_CREDENTIALS_LABEL;
 use solar_api::{GitPackage, PackageRevision};
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::status::PackageProgress;
+use solar_core::time::moment::Moment;
 
 use crate::actors::shared::access::{self, AccessError};
 use crate::actors::shared::app::App;

@@ -9,16 +9,16 @@ use kube::api::Patch;
 use package_core::files::differ_only_in_results;
 use package_core::outcome;
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionResources, RenderStatus};
-use solar_core::actor::ActorKey;
-use solar_core::interruption;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, NUMBERED_BEFORE, PACKAGE_REVISION,
     RenderedContent, Started, content_hash, content_patch, content_patch_beside_porch, helm,
     is_numbered_before, is_rendered_already, manifest,
 };
-use solar_core::pending::PendingWrite;
 use solar_core::render_task::{Fault, JobOutcome, Origin};
+use solar_core::store::actor::ActorKey;
+use solar_core::store::pending::PendingWrite;
+use solar_core::time::interruption;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

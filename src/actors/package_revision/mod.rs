@@ -17,21 +17,21 @@ use serde_json::{Value, json};
 use solar_api::conditions::package_revision as condition_type;
 use solar_api::names::{PACKAGE_RENDER_REQUEST_ANNOTATION, REQUESTED_CONTENT_ANNOTATION};
 use solar_api::{PackageRevision, PackageRevisionResources, PackageRevisionStatus};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::condition::{self, Status};
-use solar_core::event::NewEvent;
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, PackageStep,
     RequestedContent, View, adoption, content_size, manifest, next, next_beside_porch, pinned,
     restored_annotation, source, workspace,
 };
-use solar_core::pending::{PendingWrite, is_overdue, settle};
 use solar_core::render_task::JobOutcome;
-use solar_core::retry;
+use solar_core::reporting::condition::{self, Status};
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::store::pending::{PendingWrite, is_overdue, settle};
+use solar_core::time::moment::Moment;
+use solar_core::time::retry;
 
 use self::content::ensure_content_status;
 use self::git::{Download, Fetched};

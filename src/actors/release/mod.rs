@@ -11,14 +11,14 @@ use object_actors::{Action, Context, ReconcileReason, Reconciler};
 use serde_json::json;
 use solar_api::names::{RELEASE_FINALIZER, ROLLOUT_ANNOTATION};
 use solar_api::{Release, RolloutCheck};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::{
     self, Answers, CachedRelease, Memory, Next, Plan, RELEASE, Situation, TargetActors,
 };
 use solar_core::rollout::{Decision, Handout};
-use solar_core::target::TARGET;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::targets::TARGET;
 
 use super::shared::app::App;
 use super::shared::error::{ReconcileError, or_keep};
@@ -171,7 +171,7 @@ fn hand_out(ctx: &Context<ReleaseKind>, decision: Option<&Decision>) {
         roster.handed().clone()
     };
     let affected = app.cache.hand_out(name, &handed);
-    let cause = solar_core::triggers::cause_of_work("Release", name, affected.len(), false);
+    let cause = solar_core::store::triggers::cause_of_work("Release", name, affected.len(), false);
     app.actors.wake_all(affected.iter().map(|key| (key, ReconcileReason::RelatedChange)), cause.as_ref());
 }
 

@@ -5,7 +5,7 @@ use solar_api::names::{COMPONENT_VERSION_REF_FINALIZER, PROFILE_FINALIZER, RECON
 use solar_api::{
     Component, ComponentVersion, Profile, Release, ReleaseRevision, RenderBinding, RolloutCheck,
 };
-use solar_core::object::Meta;
+use solar_core::naming::object::Meta;
 use solar_core::release::{CachedRelease, ReleaseStep};
 
 use crate::actors::shared::app::App;

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use either::Either;
 use object_actors::Context;
 use solar_api::{RenderArtifact, RenderBinding};
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
-use solar_core::pending::PendingWrite;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_binding::CachedRenderBinding;
+use solar_core::store::pending::PendingWrite;
+use solar_core::time::moment::Moment;
 
 use super::memory::RenderArtifactKind;
 use super::own::{forget_binding, keep_artifact, keep_binding, keep_or_forget_artifact, known, with_view};

@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use object_actors::Context;
-use solar_core::names;
+use solar_core::naming::names;
 use solar_core::render_artifact::{self, BindDecision, BindingChange};
 
 use super::memory::RenderArtifactKind;

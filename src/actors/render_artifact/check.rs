@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use object_actors::Context;
 use oci_registry::{Digest, Endpoint, OciError, Reference, chart_layer, is_placeholder_manifest};
-use solar_core::actor::ActorKey;
-use solar_core::backoff::FailedCheck;
-use solar_core::event::NewEvent;
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{CachedRenderArtifact, TagCheck};
-use solar_core::table::IndexKey;
-use solar_core::target::TARGET;
-use solar_core::{layout, schedule, target};
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::table::IndexKey;
+use solar_core::targets;
+use solar_core::targets::TARGET;
+use solar_core::time::backoff::FailedCheck;
+use solar_core::time::moment::Moment;
+use solar_core::time::schedule;
 
 use super::credentials::{any_endpoint, endpoint};
 use super::memory::{Finding, RenderArtifactKind};
@@ -127,7 +129,7 @@ async fn has_lost_signatures(
 /// Returns a later version in the registry, if `artifact` is the latest known bootstrap chart of a Target. A forged chart
 /// must not choose the Target's next version, so with signing it needs a signature.
 async fn later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &Endpoint) -> Option<i64> {
-    let (target, own) = target::latest_bootstrap(&app.cache.read(), artifact)?;
+    let (target, own) = targets::latest_bootstrap(&app.cache.read(), artifact)?;
     let repository = &artifact.coordinates.repository;
     // Some accounts may not list tags.
     let tags = app.patient_registry.tags(endpoint, repository).await.unwrap_or_default();
@@ -138,7 +140,7 @@ async fn later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &
         return Some(highest);
     }
     // The Target may have pushed that chart meanwhile, and is about to sign it.
-    if target::latest_bootstrap(&app.cache.read(), artifact).is_some() {
+    if targets::latest_bootstrap(&app.cache.read(), artifact).is_some() {
         let note = format!(
             "The registry has {repository}:{tag}, which is later than the bootstrap chart of this Target, but lacks its signature. \
              Delete that tag if it is foreign. After a restore, put the signing key of that time back"
@@ -157,7 +159,7 @@ pub(super) fn tell_of_later_bootstrap(
     highest: i64,
 ) {
     // The Target may have got its next chart meanwhile.
-    let Some((target, version)) = target::latest_bootstrap(&ctx.app.cache.read(), artifact) else { return };
+    let Some((target, version)) = targets::latest_bootstrap(&ctx.app.cache.read(), artifact) else { return };
     if highest <= version.max(target.status.get().bootstrap_version) {
         return;
     }

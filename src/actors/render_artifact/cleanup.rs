@@ -9,12 +9,12 @@ use oci_registry::{
 };
 use solar_api::conditions::oci_cleanup;
 use solar_api::{RenderArtifact, RenderArtifactStatus};
-use solar_core::condition::{self, Wanted};
+use solar_core::charts::layout;
 use solar_core::delivery::cause::Cause;
-use solar_core::event::NewEvent;
-use solar_core::layout;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::render_artifact::{self, CachedRenderArtifact, CleanupProblem, Delay};
+use solar_core::reporting::condition::{self, Wanted};
+use solar_core::reporting::event::NewEvent;
 
 use super::api::stays;
 use super::credentials::{any_endpoint, cleanup_fingerprint};

@@ -1,9 +1,9 @@
 //! Which credentials can be used for the tag of an artifact.
 
 use oci_registry::Endpoint;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{CachedRenderArtifact, stand_ins};
+use solar_core::store::cache::Cache;
 
 use super::other_hosts;
 use crate::actors::shared::access::{self, AccessError};

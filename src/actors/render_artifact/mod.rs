@@ -25,15 +25,16 @@ use oci_registry::UntagProgress;
 use solar_api::conditions::oci_cleanup;
 use solar_api::names::{REGISTRY_REF_FINALIZER, RENDER_ARTIFACT_FINALIZER};
 use solar_api::{Registry, RenderArtifact, RenderArtifactStatus, Target};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::event::NewEvent;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::relations::grant;
 use solar_core::render_artifact::{
     self, ArtifactMemory, ArtifactStep, CachedRenderArtifact, RENDER_ARTIFACT, View,
 };
 use solar_core::render_binding::CachedRenderBinding;
-use solar_core::{condition, grant};
+use solar_core::reporting::condition;
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
 
 use super::shared::app::App;
 use super::shared::error::ReconcileError;

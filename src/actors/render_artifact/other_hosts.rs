@@ -1,9 +1,9 @@
 //! Determines whether a tag that should be deleted is still needed under another hostname.
 
 use oci_registry::{Endpoint, Reference, SameRegistryError, UntagError};
-use solar_core::event::NewEvent;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{self, CachedRenderArtifact, Comparison};
+use solar_core::reporting::event::NewEvent;
 
 use super::credentials::endpoint;
 use super::own::lock;

@@ -6,11 +6,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::Context;
 use solar_api::conditions::oci_cleanup;
 use solar_api::{RenderArtifact, RenderArtifactStatus, RenderBinding};
-use solar_core::condition;
-use solar_core::event::NewEvent;
-use solar_core::pending::PendingWrite;
 use solar_core::render_artifact::{ArtifactMemory, CachedRenderArtifact, View};
 use solar_core::render_binding::CachedRenderBinding;
+use solar_core::reporting::condition;
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::pending::PendingWrite;
 
 use super::memory::RenderArtifactKind;
 use crate::actors::shared::error::ReconcileError;

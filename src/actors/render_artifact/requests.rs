@@ -15,15 +15,16 @@ use solar_api::{
     ChartSignatures, LocalReference, RenderArtifact, RenderArtifactSpec, RenderArtifactStatus, RenderBinding,
     RenderBindingSpec, Target,
 };
-use solar_core::actor::ActorKey;
-use solar_core::coordinates::Coordinates;
-use solar_core::object::ObjectName;
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::naming::object::ObjectName;
+use solar_core::naming::{labels, names};
 use solar_core::render_artifact::{
     self, BindDecision, BindingChange, CachedRenderArtifact, Owner, PushDecision, UnbindDecision, Written,
 };
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
-use solar_core::target::BindAnswer;
-use solar_core::{labels, names, retry};
+use solar_core::store::actor::ActorKey;
+use solar_core::targets::BindAnswer;
+use solar_core::time::retry;
 use tokio::sync::oneshot;
 
 use super::api::{delete_binding, read, repin};

@@ -4,9 +4,9 @@
 
 use object_actors::Context;
 use solar_api::{RenderArtifact, RenderBinding};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::CachedRenderArtifact;
-use solar_core::table::IndexKey;
+use solar_core::store::table::IndexKey;
 
 use super::api::{bindings_of, confirm};
 use super::memory::RenderArtifactKind;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use solar_core::actor::ActorKey;
+use solar_core::store::actor::ActorKey;
 use tokio::time::Instant;
 
 use crate::messages::render_pool::{JobStep, RenderJob};

@@ -7,15 +7,16 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::{Action, Context, Reconciler};
 use solar_api::{RenderTask, Target};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::event::NewEvent;
-use solar_core::object::ObjectName;
-use solar_core::pending::PendingWrite;
+use solar_core::access::credential;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_task::{
     self, CachedRenderTask, JobOutcome, RENDER_TASK, TaskMemory, TaskStep, TaskView, is_owned_by_target,
 };
-use solar_core::{condition, credential};
+use solar_core::reporting::condition;
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::cache::Cache;
+use solar_core::store::pending::PendingWrite;
 
 use self::job::ChartJob;
 use super::shared::app::App;

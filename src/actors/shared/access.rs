@@ -10,14 +10,14 @@ use std::sync::{Arc, PoisonError};
 use k8s_openapi::api::core::v1::Secret;
 use oci_registry::{Credentials, Endpoint, OciError, OciErrorKind, Operation};
 use solar_api::{RenderArtifact, RenderArtifactSpec};
-use solar_core::cache::Cache;
-use solar_core::coordinates::Coordinates;
-use solar_core::credential::{self, CredentialError};
+use solar_core::access::credential::{self, CredentialError};
+use solar_core::charts::coordinates::Coordinates;
 use solar_core::delivery::cause::Cause;
-use solar_core::grant;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
+use solar_core::relations::grant;
 use solar_core::render_artifact::CachedRenderArtifact;
+use solar_core::store::cache::Cache;
 use thiserror::Error;
 
 use super::app::App;
@@ -247,7 +247,7 @@ pub async fn push_secret_credentials(
 
 /// Returns the current endpoint of the Registry that `artifact` refers to, and its endpoint under the host of the tag, which
 /// may be an earlier hostname. This is for an artifact that cannot use its Registry as usual: see
-/// [`left_access`](solar_core::last_secrets::LastSecrets::left_access).
+/// [`left_access`](solar_core::access::last_secrets::LastSecrets::left_access).
 ///
 /// Requests to an earlier hostname are allowed only if the Secret has an entry for it.
 pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Option<[Endpoint; 2]> {

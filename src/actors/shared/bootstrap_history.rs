@@ -6,14 +6,15 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use oci_registry::{Digest, Endpoint, MANIFEST_MEDIA_TYPE, Manifest, OciError, Reference, chart_layer};
 use solar_api::RenderTaskType;
-use solar_core::backoff::FailedCheck;
-use solar_core::identity::Workload;
-use solar_core::object::ObjectName;
+use solar_core::access::host;
+use solar_core::charts::layout;
+use solar_core::naming::identity::Workload;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_task::InstalledRelease;
-use solar_core::table::IndexKey;
-use solar_core::target::{self, CachedTarget, EarlierCharts, HistoryLookUp, Installation};
-use solar_core::{host, layout};
+use solar_core::store::table::IndexKey;
+use solar_core::targets::{self, CachedTarget, EarlierCharts, HistoryLookUp, Installation};
+use solar_core::time::backoff::FailedCheck;
 use solar_render::TargetKeys;
 use solar_render::limits::MAX_CHART;
 
@@ -60,7 +61,7 @@ async fn charts_of(
     after: i64,
 ) -> Result<EarlierCharts, FailedCheck> {
     let chart_path = layout::bootstrap_repository(target);
-    let known = target::known_version(&app.cache.read(), &target.namespace, &chart_path);
+    let known = targets::known_version(&app.cache.read(), &target.namespace, &chart_path);
     let repository = registry.repository(&chart_path);
     let secret = registry.signing.as_ref().map(|secret| &secret.name);
     let (host, registry) = (&registry.hostname.host, &registry.meta.name);

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 
 use oci_registry::{Endpoint, OciError, Reference};
-use solar_core::{layout, target};
+use solar_core::charts::layout;
+use solar_core::targets;
 
 use super::app::App;
 
@@ -60,5 +61,5 @@ pub async fn versions(
             Err(_) => return Err(refused),
         };
     }
-    Ok(Versions { highest: target::unused_version(app.clock.wall()).max(known), existing })
+    Ok(Versions { highest: targets::unused_version(app.clock.wall()).max(known), existing })
 }

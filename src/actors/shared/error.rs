@@ -9,14 +9,14 @@ use std::time::Duration;
 use object_actors::{Failure, Retry, Undelivered};
 use oci_registry::{OciError, UntagError};
 use solar_api::conditions::{available, oci_cleanup, registry_ready};
-use solar_core::actor::ActorKey;
-use solar_core::backoff::FailedCheck;
 use solar_core::delivery::cause::Cause;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry;
 use solar_core::render_artifact::CleanupProblem;
 use solar_core::render_task::{self, Fault, JobOutcome};
-use solar_core::retry;
+use solar_core::store::actor::ActorKey;
+use solar_core::time::backoff::FailedCheck;
+use solar_core::time::retry;
 use thiserror::Error;
 
 use super::access::{self, AccessError};
@@ -456,7 +456,7 @@ fn package_refusal(error: &ApiError) -> Option<String> {
 #[allow(clippy::unnested_or_patterns, reason = "the patterns of a table are joined by a macro")]
 mod tests {
     use oci_registry::{OciErrorKind, Operation};
-    use solar_core::target::TARGET;
+    use solar_core::targets::TARGET;
 
     use super::*;
     use crate::adapters::leadership::NotLeading;

@@ -2,9 +2,9 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::Reconciler;
-use solar_core::cache::Cache;
-use solar_core::condition;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition;
+use solar_core::store::cache::Cache;
 
 use super::app::App;
 

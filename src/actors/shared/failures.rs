@@ -1,6 +1,6 @@
 //! Log lines for objects that start to fail or recover: one for each change, none for retries.
 
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use crate::adapters::log_targets;
 

@@ -1,7 +1,7 @@
 //! Adds and removes finalizers. Finalizers of other controllers are never changed: each write has the list that the
 //! decision was based on as precondition.
 
-use solar_core::object::Meta;
+use solar_core::naming::object::Meta;
 
 use super::app::App;
 use super::error::ReconcileError;

@@ -2,8 +2,8 @@
 
 use kube::core::PartialObjectMeta;
 use serde_json::{Value, json};
-use solar_core::interruption::{self, Halted};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::time::interruption::{self, Halted};
 
 use super::app::App;
 use crate::adapters::kubernetes::{Expect, Namespaced, kind_name, persistently};

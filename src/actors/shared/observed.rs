@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::{Object, UNWRITTEN_FOR, Unwritten};
 use tokio::sync::watch;
 use tokio::time::Instant;

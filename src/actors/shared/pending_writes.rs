@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use object_actors::{Context, Reconciler};
 use serde::Serialize;
-use solar_core::cache::HasTable;
-use solar_core::object::ObjectName;
-use solar_core::pending::{PendingWrite, is_overdue, settle};
+use solar_core::naming::object::ObjectName;
+use solar_core::store::cache::HasTable;
+use solar_core::store::pending::{PendingWrite, is_overdue, settle};
 
-use solar_core::event::NewEvent;
+use solar_core::reporting::event::NewEvent;
 use solar_explain::{Object, STATUS_NOT_WRITTEN, Unwritten};
 
 use super::app::App;

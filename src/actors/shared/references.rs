@@ -3,8 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::{Value, json};
 use solar_api::ObjectReference;
-use solar_core::object::ObjectName;
-pub use solar_core::object::controlled_by;
+use solar_core::naming::object::ObjectName;
+pub use solar_core::naming::object::controlled_by;
 
 use super::app::App;
 use super::error::ReconcileError;

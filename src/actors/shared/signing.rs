@@ -3,7 +3,7 @@
 use k8s_openapi::api::core::v1::Secret;
 use oci_registry::StoredSignatures;
 use solar_api::ChartSignatures;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_render::TargetKeys;
 
 use super::access::{self, AccessError};

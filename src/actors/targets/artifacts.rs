@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use object_actors::Context;
-use solar_core::actor::ActorKey;
 use solar_core::render_artifact::{Owner, RENDER_ARTIFACT};
 use solar_core::render_binding::Replaced;
-use solar_core::target::{BindRequest, CachedTarget, RecentAction};
+use solar_core::store::actor::ActorKey;
+use solar_core::targets::{BindRequest, CachedTarget, RecentAction};
 
 use super::{Done, TargetKind, begin};
 use crate::actors::shared::error::ReconcileError;

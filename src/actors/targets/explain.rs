@@ -1,9 +1,9 @@
 //! The next steps of a Target in words, for the debug pages.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
-use solar_core::target::{self, TargetMemory, TargetStep};
+use solar_core::naming::object::ObjectName;
+use solar_core::store::cache::Cache;
+use solar_core::targets::{self, TargetMemory, TargetStep};
 
 use super::TargetKind;
 use crate::actors::shared::app::App;
@@ -14,8 +14,8 @@ impl Explain for TargetKind {
         let target = cache.targets.get(name)?;
         let memory = TargetMemory::default();
         // Only the actor can answer a question, so no step is known until then.
-        let plan =
-            target::decide(cache, target, &memory, &app.options.target, app.clock.wall()).unwrap_or_default();
+        let plan = targets::decide(cache, target, &memory, &app.options.target, app.clock.wall())
+            .unwrap_or_default();
         let stored = target.status.get().conditions;
         Some(plan.steps.iter().map(|step| target_step(step, &stored)).collect())
     }

@@ -14,19 +14,20 @@ use jiff::Timestamp;
 use object_actors::{Action, Context, Reconciler, Restore, Undelivered};
 use solar_api::names::{REGISTRY_REF_FINALIZER, TARGET_FINALIZER};
 use solar_api::{Registry, RenderBinding, RenderTask, Target};
-use solar_core::actor::ActorKey;
-use solar_core::backoff::FailedCheck;
 use solar_core::delivery::Delivery;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::RELEASE;
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
-use solar_core::table::IndexKey;
-use solar_core::target::{
+use solar_core::reporting::quota;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::{
     self, Acceptance, BindAnswer, CachedTarget, HistoryLookUp, Question, RecentAction, Room, TARGET,
     TargetPlan, TargetState, TargetStep,
 };
-use solar_core::{quota, retry};
+use solar_core::time::backoff::FailedCheck;
+use solar_core::time::retry;
 
 use self::artifacts::{bind, mark_replaced, unbind};
 use self::tasks::{adopt_task, create_bootstrap_task, create_release_task, delete_task, request_render};
@@ -97,7 +98,7 @@ impl Reconciler for TargetKind {
     }
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {
-        target::debounce(&app.cache.read(), &key.object)
+        targets::debounce(&app.cache.read(), &key.object)
     }
 
     fn awaits_results(app: &App, key: &ActorKey, memory: &Self::Memory) -> bool {
@@ -393,8 +394,8 @@ async fn write_status(
     let written = pending_writes::write_status::<_, Target, _>(ctx, expect, &stored, status).await?;
     ctx.memory().core.status_written();
     if written.is_some() {
-        let before = target::failure(&stored.conditions).map(|failure| failure.reason.as_str());
-        let (now, message) = target::failure(&status.conditions)
+        let before = targets::failure(&stored.conditions).map(|failure| failure.reason.as_str());
+        let (now, message) = targets::failure(&status.conditions)
             .map_or((None, ""), |failure| (Some(failure.reason.as_str()), failure.message.as_str()));
         log_change("Target", &ctx.key.object, before, now, message);
     }
@@ -436,7 +437,7 @@ async fn has_dependents(app: &App, target: &CachedTarget) -> Result<bool, ApiErr
     let tasks = app.api.or_default_without_crd(tasks).await?;
     let bindings = app.api.list_by::<RenderBinding>(Some(namespace), "spec.ownerName", name).await;
     let bindings = app.api.or_default_without_crd(bindings).await?;
-    Ok(target::has_dependents(target, &tasks, &bindings))
+    Ok(targets::has_dependents(target, &tasks, &bindings))
 }
 
 /// Removes the Target's finalizer once API reads show that nothing of the Target is left.

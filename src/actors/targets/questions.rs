@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use object_actors::Context;
 use solar_api::{JsonObject, ReleaseBinding, Target};
-use solar_core::hash::PayloadHash;
-use solar_core::target::{self, CachedTarget, KnownBindings, Question};
+use solar_core::naming::hash::PayloadHash;
+use solar_core::targets::{self, CachedTarget, KnownBindings, Question};
 
 use super::TargetKind;
 use crate::actors::shared::app::App;
@@ -36,7 +36,7 @@ pub(super) async fn answer(
         Question::UnwatchedBindings => {
             let found = match bindings(app, target).await.map_err(ReconcileError::from) {
                 Ok(found) => {
-                    Ok(target::unwatched_bindings(name, &found, app.options.target.watched.as_deref()))
+                    Ok(targets::unwatched_bindings(name, &found, app.options.target.watched.as_deref()))
                 }
                 Err(error) => Err(error.refusal().ok_or(error)?),
             };

@@ -10,9 +10,9 @@ use solar_api::names::{CREATED_BY_ANNOTATION, RENDER_REQUEST_ANNOTATION, TRACE_P
 use solar_api::{
     ComponentVersion, RegistryBinding, Release, ReleaseRevision, RenderTask, RenderTaskSpec, Target,
 };
-use solar_core::labels;
-use solar_core::object::ObjectName;
-use solar_core::target::{
+use solar_core::naming::labels;
+use solar_core::naming::object::ObjectName;
+use solar_core::targets::{
     self, CachedTarget, NewBootstrapTask, NewReleaseTask, OutdatedInput, RecentAction, StillBound,
 };
 
@@ -46,7 +46,7 @@ pub(super) async fn create_release_task(
         let _reservation = reserve(ctx, &new_task.name, memory).await?;
         let (release, version) = input(app, new_task).await?;
         let plain_http = is_plain_http(app, &new_task.registry);
-        let spec = target::release_task(target, new_task, &release, &version, plain_http);
+        let spec = targets::release_task(target, new_task, &release, &version, plain_http);
         create_task(ctx, target, &new_task.name, spec).await
     }
     .await;
@@ -125,7 +125,8 @@ pub(super) async fn create_bootstrap_task(
         let _reservation = reserve(ctx, &new_task.name, target.memory).await?;
         let userdata = questions::userdata(app, target).await?;
         ctx.memory().core.expect(new_task.installation.clone().with_userdata(&userdata));
-        let spec = target::bootstrap_task(target, new_task, userdata, is_plain_http(app, &new_task.registry));
+        let spec =
+            targets::bootstrap_task(target, new_task, userdata, is_plain_http(app, &new_task.registry));
         create_task(ctx, target, &new_task.name, spec).await
     }
     .await;
@@ -145,7 +146,7 @@ async fn confirm_unbound(
     );
     let is_empty = new_task.releases.is_empty();
     let still_bound =
-        target::still_bound(&app.cache.read(), name, &found, watched, (&new_task.dropped, is_empty));
+        targets::still_bound(&app.cache.read(), name, &found, watched, (&new_task.dropped, is_empty));
     match still_bound {
         None => Ok(()),
         Some(StillBound::Unknown(binding)) => Err(ReconcileError::Outdated(binding)),
@@ -153,7 +154,7 @@ async fn confirm_unbound(
         Some(StillBound::NotWatched(binding)) if !is_empty => {
             ctx.memory()
                 .core
-                .read_unwatched(Ok(target::unwatched_bindings(name, &found, watched)), app.now());
+                .read_unwatched(Ok(targets::unwatched_bindings(name, &found, watched)), app.now());
             Err(ReconcileError::Outdated(binding))
         }
         Some(why) => Err(invalid_task(name.sibling(new_task.name.clone()), why.to_string())),
@@ -171,7 +172,7 @@ async fn confirm_no_secret(
     let mut bindings = app.api.list_by::<RegistryBinding>(None, "spec.targetRef.name", &target.name).await?;
     // Bindings with a selector have no name there.
     bindings.extend(app.api.list_by::<RegistryBinding>(None, "spec.targetRef.name", "").await?);
-    let found = target::unwatched_registry_binding(&app.cache.read(), target, &bindings, watched);
+    let found = targets::unwatched_registry_binding(&app.cache.read(), target, &bindings, watched);
     let Some(binding) = found else { return Ok(()) };
     let message = format!(
         "RegistryBinding {binding} is in a namespace that is not watched, and may define the Secret of the last chart, so \

@@ -20,8 +20,8 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use kube::api::{ListParams, WatchEvent, WatchParams};
 use object_actors::ReconcileReason;
-use solar_core::actor::ActorKey;
-use solar_core::triggers::Triggers;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::triggers::Triggers;
 use tokio::sync::Notify;
 use tokio::sync::watch::Sender;
 

@@ -18,8 +18,8 @@ use kube::core::PartialObjectMeta;
 use object_actors::guard;
 use solar_api::PackageRevisionResources;
 use solar_core::package_revision::CachedPackageContent;
-use solar_core::retry;
-use solar_core::triggers::Triggers;
+use solar_core::store::triggers::Triggers;
+use solar_core::time::retry;
 use tokio::time::Instant;
 
 use self::stream::Stream;

@@ -13,11 +13,11 @@ use kube::api::ObjectMeta;
 use kube::runtime::watcher::{self, Event};
 use object_actors::ReconcileReason;
 use solar_api::names::TRACE_PARENT_ANNOTATION;
-use solar_core::actor::ActorKey;
-use solar_core::event::NewEvent;
-use solar_core::object::{Meta, ObjectName};
-use solar_core::triggers::{Affected, Listing, Triggers, cause_of_work};
-use solar_core::unreadable::Unreadable;
+use solar_core::naming::object::{Meta, ObjectName};
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::store::triggers::{Affected, Listing, Triggers, cause_of_work};
+use solar_core::store::unreadable::Unreadable;
 use tracing::Span;
 
 use super::barrier::{Barrier, Shown, current_version};

@@ -12,14 +12,12 @@ use kube::core::Status;
 use object_actors::count_write;
 use serde::Serialize;
 use serde_json::{Value, json};
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::object::{Meta, ObjectName};
 use tokio::sync::Semaphore;
 
 use super::patch::merge_difference;
 use super::schemas::Check;
-use super::{ApiError, Problem, Schemas};
-use super::{Namespaced, kind_name};
-use super::{Seen, Whole};
+use super::{ApiError, Namespaced, Problem, Schemas, Seen, Whole, kind_name};
 use crate::adapters::leadership::Leadership;
 
 /// Maximum number of concurrent requests, each of which needs a connection. It only protects the file descriptors of a

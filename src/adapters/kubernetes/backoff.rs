@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use solar_core::retry;
+use solar_core::time::retry;
 
 /// A doubling delay with jitter from a seeded generator. It is reset when the watch works again.
 #[derive(Debug)]

@@ -6,12 +6,12 @@ use std::ops::Deref;
 use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard, TryLockError};
 use std::time::Duration;
 
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, Handed};
-use solar_core::triggers::{Affected, Listing, Triggers, status_owner};
-use solar_core::unreadable::{self, Unreadable};
+use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::store::cache::Cache;
+use solar_core::store::triggers::{Affected, Listing, Triggers, status_owner};
+use solar_core::store::unreadable::{self, Unreadable};
 use tokio::time::Instant;
 
 /// Reads and writes of the cache take much less than this.

@@ -11,10 +11,10 @@ use kube::Resource;
 use lru::LruCache;
 use serde_json::json;
 use solar_api::{PackageRevision, Target};
-use solar_core::condition::fit_text;
-use solar_core::event::NewEvent;
-use solar_core::hash::hash8;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::hash::hash8;
+use solar_core::naming::object::{Meta, ObjectName};
+use solar_core::reporting::condition::fit_text;
+use solar_core::reporting::event::NewEvent;
 use tokio::sync::{mpsc, oneshot};
 
 use super::api::{Api, Expect, FIELD_MANAGER};

@@ -8,7 +8,7 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Client;
 use kube::api::{ObjectMeta, PostParams};
-use solar_core::lease::{Candidate, LeaseStep, LeaseTimes, SeenLease};
+use solar_core::time::lease::{Candidate, LeaseStep, LeaseTimes, SeenLease};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

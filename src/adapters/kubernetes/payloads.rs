@@ -6,12 +6,11 @@ use std::sync::{Arc, Mutex};
 
 use kube::ResourceExt as _;
 use lru::LruCache;
-use solar_core::footprint::footprint;
-use solar_core::object::{ObjectName, Revision};
+use solar_core::naming::object::{ObjectName, Revision};
+use solar_core::store::footprint::footprint;
 
 use super::api::Api;
-use super::{ApiError, Problem};
-use super::{Namespaced, kind_name};
+use super::{ApiError, Namespaced, Problem, kind_name};
 
 /// Maximum number of whole objects in memory.
 const KEPT: usize = 512;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::{BoxFuture, Shared};
 use k8s_openapi::api::core::v1::Secret;
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::time::moment::Moment;
 
 use super::ApiError;
 use super::api::Api;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use solar_cluster::Connection;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use tokio::runtime::{self, Runtime};
 
 use crate::adapters::kubernetes::{Cluster, ConnectError};

@@ -9,12 +9,14 @@ use oci_registry::Address;
 use solar_api::conditions::{ready, target_resolved};
 use solar_api::{ReferenceGrant, Registry, RegistryBinding, Target};
 use solar_cluster::{Connection, get};
-use solar_core::object::ObjectName;
-use solar_core::pull_access::PullAccess;
+use solar_core::access::host;
+use solar_core::access::pull_access::PullAccess;
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::{CachedRegistryBinding, Targets};
-use solar_core::{condition, host, layout};
+use solar_core::reporting::condition;
 use solar_transfer::Mirror;
 use solar_transfer::certificates::stale_certificates;
 

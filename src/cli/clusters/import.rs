@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use solar_core::hostname::Hostname;
+use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
 use solar_registries::Threads;
 use solar_terminal::counted;

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 use solar_api::{ChartState, Health, HealthState, TargetReport, TargetReportSpec};
 use solar_cluster::explain;
-use solar_core::layout;
+use solar_core::charts::layout;
 use solar_report::Workloads;
 use solar_terminal::duration;
 

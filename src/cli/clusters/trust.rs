@@ -8,7 +8,7 @@ use solar_api::conditions::ready;
 use solar_api::names::TRUSTED_KEYS_ANNOTATION;
 use solar_api::{Registry, Target};
 use solar_cluster::outdated_crd;
-use solar_core::condition;
+use solar_core::reporting::condition;
 use solar_core::target_report::trust;
 
 /// The name of the Secret with the certificates.

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::{ArgAction, Args};
-use solar_core::lease::LeaseTimes;
-use solar_core::object::is_domain_name;
+use solar_core::naming::object::is_domain_name;
+use solar_core::time::lease::LeaseTimes;
 use solar_fleet::LEASE;
 
 use crate::cli::controller::flags::{more_than_zero, namespace};

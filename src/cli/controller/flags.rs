@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
-use solar_core::labels;
-use solar_core::object::is_domain_name;
-use solar_core::share::Share;
+use solar_core::naming::labels;
+use solar_core::naming::object::is_domain_name;
+use solar_core::relations::share::Share;
 use solar_terminal::duration;
 
 use crate::actors::root::kinds::{ALL, CONTROLLERS, Controller};

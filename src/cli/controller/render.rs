@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
 use solar_api::RenderTaskSpec;
-use solar_core::hash::sha256_hex;
+use solar_core::naming::hash::sha256_hex;
 use solar_render::RenderedChart;
 use solar_terminal::say;
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use actix_rt::ArbiterHandle;
 use clap::Args;
-use solar_core::target::TARGET;
+use solar_core::targets::TARGET;
 
 use crate::actors::root::{self, Running};
 use crate::actors::shared::app::Ports;

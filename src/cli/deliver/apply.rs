@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use solar_build::{Object, Sources};
 use solar_cluster::Connection;
-use solar_core::hostname::Hostname;
+use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
 use solar_pipeline::apply::{self, Failure, Flags, Job, Line, MAX_ERRORS, Origin, Outcome};
 use solar_pipeline::record::{DEFAULT_SET, Set};

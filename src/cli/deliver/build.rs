@@ -11,7 +11,7 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
 use solar_build::{Access, Object, PlainHttp, Sources};
-use solar_core::hostname::Hostname;
+use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
 use solar_plan::{Builder, Place};
 use solar_registries::Threads;

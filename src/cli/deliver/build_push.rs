@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use oci_registry::{Artifact, Endpoint, OciError, Reference, RegistryClient};
 use solar_build::{Chart, Object, Package};
-use solar_core::hostname::Hostname;
+use solar_core::access::hostname::Hostname;
 use solar_registries::Registries;
 use solar_render::limits::MAX_CHART;
 use solar_terminal::progress::Progress;

@@ -223,7 +223,7 @@ impl SimulatedCluster {
                 .and_then(|version| version.try_into().ok())
                 .unwrap_or_default(),
             bootstrap: Some(bootstrap),
-            template_version: Some(solar_core::content::TEMPLATE_VERSION.into()),
+            template_version: Some(solar_core::charts::content::TEMPLATE_VERSION.into()),
             releases: self.model.releases().map(reported).collect(),
             ..TargetReportSpec::default()
         }
@@ -296,5 +296,5 @@ fn simulated(cause: &str) -> String {
 }
 
 fn fit(message: &str) -> String {
-    solar_core::condition::fit_text(message, ReportedChart::MAX_MESSAGE)
+    solar_core::reporting::condition::fit_text(message, ReportedChart::MAX_MESSAGE)
 }

@@ -7,14 +7,14 @@ use std::time::Duration;
 use futures::StreamExt as _;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::Api;
 use kube::runtime::watcher::{self, Event};
-use kube::{Client, ResourceExt as _};
+use kube::{Api, Client, ResourceExt as _};
 use oci_embedded::RegistryStore;
 use solar_api::names::SIMULATE_LABEL;
 use solar_api::{ChartState, Target, TargetReportSpec};
-use solar_core::object::ObjectName;
-use solar_core::{retry, target_report};
+use solar_core::naming::object::ObjectName;
+use solar_core::target_report;
+use solar_core::time::retry;
 use tokio::time::Instant;
 
 use super::cluster::{SimulatedCluster, StoredCharts};

@@ -12,7 +12,7 @@ use kube::ResourceExt as _;
 use kube_embedded::Server;
 use oci_embedded::{Access, Behaviour, RegistryStore};
 use solar_core::component_version::COMPONENT_VERSION;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_terminal::{duration, say, shell_word};
 use tokio::net::TcpListener;
 use tokio::time::Instant;

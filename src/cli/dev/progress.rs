@@ -7,10 +7,10 @@ use std::time::Duration;
 use solar_api::conditions::available::NO_DIGEST;
 use solar_api::conditions::installed::{self, FAILED, UNHEALTHY, UP_TO_DATE};
 use solar_api::names::SIMULATE_LABEL;
-use solar_core::condition;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::RELEASE;
-use solar_core::target::CachedTarget;
+use solar_core::reporting::condition;
+use solar_core::targets::CachedTarget;
 use solar_terminal::say;
 
 use crate::actors::shared::app::App;

@@ -8,7 +8,7 @@ use allowance::Allowance;
 use clap::Args;
 use git_folder::{Client, Hosts, Login, Options, Source};
 use krm::Upstream;
-use solar_core::escape;
+use solar_core::reporting::escape;
 use solar_terminal::say;
 
 use super::{check_output, tell, write_files};

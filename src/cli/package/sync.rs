@@ -18,13 +18,13 @@ use serde_json::json;
 use solar_api::conditions::package_revision::{READY, RENDERED};
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionResources};
 use solar_cluster::Connection;
-use solar_core::condition::{self, Status};
-use solar_core::hash::sha256_hex;
-use solar_core::object::ObjectName;
+use solar_core::naming::hash::sha256_hex;
+use solar_core::naming::object::ObjectName;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     ContentMeta, content_hash, content_size, files_patch, new_content, workspace,
 };
+use solar_core::reporting::condition::{self, Status};
 use solar_terminal::say;
 
 use crate::adapters::kubernetes::Problem;

@@ -7,7 +7,7 @@ use serde_json::json;
 use solar_api::names::{ACCEPT_CONTENT_ANNOTATION, RECONCILE_ANNOTATION};
 use solar_api::{ComponentVersion, Release};
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_explain::escape;
 use solar_terminal::Terminal;

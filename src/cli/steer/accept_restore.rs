@@ -8,8 +8,8 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 use solar_api::Release;
 use solar_api::names::ACCEPT_RESTORE_ANNOTATION;
-use solar_core::object::ObjectName;
-use solar_core::target::HoldReason;
+use solar_core::naming::object::ObjectName;
+use solar_core::targets::HoldReason;
 use solar_explain::escape;
 use solar_terminal::{Terminal, counted};
 

@@ -6,7 +6,7 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 use solar_api::Target;
 use solar_api::names::{SUSPEND_ANNOTATION, SUSPEND_REASON_ANNOTATION};
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_explain::escape;
 use solar_terminal::Terminal;
 

@@ -277,10 +277,10 @@ fn doctor_lists_what_is_missing_until_it_is_corrected_or_skipped() {
     for (mut report, expected) in [
         (json!({}), &["agents"][..]),
         (
-            json!({ "templateVersion": solar_core::content::TEMPLATE_VERSION, "bootstrap": no_flux }),
+            json!({ "templateVersion": solar_core::charts::content::TEMPLATE_VERSION, "bootstrap": no_flux }),
             &["flux"],
         ),
-        (json!({ "templateVersion": solar_core::content::TEMPLATE_VERSION }), &[]),
+        (json!({ "templateVersion": solar_core::charts::content::TEMPLATE_VERSION }), &[]),
     ] {
         report["observedAt"] = "2999-01-01T00:00:00Z".into();
         report["targetUID"] =

@@ -63,7 +63,7 @@ impl Story {
         TargetReportSpec {
             bootstrap_version: self.model.version().unwrap().try_into().unwrap(),
             bootstrap: Some(bootstrap),
-            template_version: Some(solar_core::content::TEMPLATE_VERSION.into()),
+            template_version: Some(solar_core::charts::content::TEMPLATE_VERSION.into()),
             releases: releases.collect(),
             ..TargetReportSpec::default()
         }

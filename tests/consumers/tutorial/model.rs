@@ -13,7 +13,7 @@ use oci_registry::{Address, Credentials, Digest, Endpoint, HttpOptions, Registry
 use serde_json::Value;
 use solar_api::{ChartState, ReportedChart, Target, TargetReportSpec};
 use solar_controller::cli::dev::cluster::entry;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_report::BOOTSTRAP;
 use test_support::fixtures::{self, collection};
 
@@ -129,7 +129,7 @@ pub fn play(stage: &Stage, edge: &Edge, client: &Client, stopped: &Receiver<()>)
             bootstrap_url: Some(url.to_owned()),
             bootstrap_version: model.version().unwrap_or_default().try_into().unwrap(),
             bootstrap: Some(bootstrap),
-            template_version: Some(solar_core::content::TEMPLATE_VERSION.into()),
+            template_version: Some(solar_core::charts::content::TEMPLATE_VERSION.into()),
             releases: model.releases().map(|it| entry(it, false)).collect(),
             ..TargetReportSpec::default()
         };

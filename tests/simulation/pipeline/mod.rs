@@ -11,7 +11,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube_embedded::{Fault, FaultPlan, FaultRule};
 use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_pipeline::apply::{self, Flags, Job, Origin};
 use solar_pipeline::record::{ENTRY, Progress, Record, Set};
 use solar_pipeline::wait::{self, Format, Which};

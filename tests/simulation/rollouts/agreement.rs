@@ -2,7 +2,7 @@
 
 use serde_json::json;
 use solar_core::delivery::{Contact, State};
-use solar_core::target::deliveries;
+use solar_core::targets::deliveries;
 use test_support::Simulation;
 
 use super::attempt::Verdict;

@@ -111,7 +111,7 @@ impl Git {
 }
 
 fn fingerprint(file: &Value) -> String {
-    solar_core::hash::hash8(&file.to_string())
+    solar_core::naming::hash::hash8(&file.to_string())
 }
 
 /// Creates the object, or replaces the spec of the `live` one.

@@ -9,8 +9,8 @@ use oci_registry::Digest;
 use serde_json::{Value, json};
 use solar_api::{ChartState, ReportedChart, TargetReport, TargetReportSpec};
 use solar_controller::cli::dev::cluster::{StoredCharts, entry};
-use solar_core::layout;
-use solar_core::object::ObjectName;
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
 
 /// The seconds after which an agent repeats its report.
 const HEARTBEAT: i64 = 240;
@@ -153,7 +153,7 @@ impl Site {
                 .releases()
                 .map(|release| entry(release, release.workload.is_some_and(&fails)))
                 .collect(),
-            template_version: Some(solar_core::content::TEMPLATE_VERSION.into()),
+            template_version: Some(solar_core::charts::content::TEMPLATE_VERSION.into()),
             requested_at: serde_json::from_value(target["status"]["reportRequestTime"].clone()).unwrap(),
             target_uid: target["metadata"]["uid"].as_str().map(Into::into),
             ..TargetReportSpec::default()

@@ -12,7 +12,7 @@ use oci_registry::{Credentials, Endpoint};
 use serde_json::{Value, json};
 use solar_controller::actors::shared::app::Options;
 use solar_core::discovery::Hint;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use test_support::components::Publisher;
 use test_support::scene::{install_platform, pass};
 use test_support::{REGISTRY, Simulation, options, test_servers};

@@ -7,7 +7,7 @@ use oci_registry::{Blob, Reference};
 use serde_json::json;
 use solar_controller::cli::dev::component::entry;
 use solar_core::discovery::Hint;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use test_support::components::{artifact, chart, local, package, resource, values};
 use test_support::scene::{object, pass};
 use test_support::{REGISTRY, on_paused_time};

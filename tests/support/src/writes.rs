@@ -10,7 +10,7 @@ use kube::client::Body;
 use kube_embedded::Server;
 use oci_registry::{RegistryClient, Transport, TransportError};
 use solar_controller::adapters::kubernetes::{Api, bounded};
-use solar_core::hash::sha256_hex;
+use solar_core::naming::hash::sha256_hex;
 use tokio::time::Instant;
 use tower::ServiceExt as _;
 

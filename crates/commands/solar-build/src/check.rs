@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use serde_json::{Map, Value, json};
 use solar_api::{Release, ReleaseSpec};
 use solar_core::delivery::Content;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::shorthand::Chart;
 use solar_core::rollout::Stages;
 

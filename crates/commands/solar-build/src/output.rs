@@ -66,7 +66,7 @@ fn file_name(object: &Value) -> String {
     if name == whole {
         format!("{name}.yaml")
     } else {
-        format!("{name}_{}.yaml", solar_core::hash::hash8(&whole))
+        format!("{name}_{}.yaml", solar_core::naming::hash::hash8(&whole))
     }
 }
 

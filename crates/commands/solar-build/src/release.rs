@@ -7,8 +7,8 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION, SOURCE_VARIANTS_ANNOTATION};
 use solar_api::{JsonObject, ReleaseSpec};
-use solar_core::settings;
-use solar_core::values::PerCluster;
+use solar_core::charts::settings;
+use solar_core::charts::values::PerCluster;
 
 use crate::folder::{self, Kind, Objects, Recipe};
 use crate::git::Checkout;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::Value;
 use solar_api::JsonObject;
-use solar_core::values::merge;
+use solar_core::charts::values::merge;
 
 use crate::{Context, lock, sops};
 

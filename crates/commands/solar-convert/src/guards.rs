@@ -11,7 +11,7 @@ use crate::json::items;
 use crate::kubectl::{SKIP_RECONCILE, batches, get, owned_by, word};
 use crate::{File, Options, registries};
 
-/// Does to each line what [`solar_core::host::normalise`] does to the name of a host.
+/// Does to each line what [`solar_core::access::host::normalise`] does to the name of a host.
 const NORMALISE: &str = r"tr A-Z a-z | sed -E 's,^[a-z]+://,,; s,/+$,,; s,:(443|80)$,,; s,^(index|registry-1)\.(docker\.io)(/v[12])?$,\2,'";
 
 /// Returns why the edit in git could uninstall a workload, each with what to do. There are no steps until this is empty.

@@ -118,7 +118,7 @@ fn copied_folder(artifact: &Value) -> Option<(&str, &str)> {
 pub(crate) fn registry(url: &str) -> Value {
     let url = without_login(url);
     let rest = url.split_once("://").map_or(&*url, |it| it.1);
-    let mut spec = json!({ "hostname": rest.split('/').next().map(solar_core::host::normalise) });
+    let mut spec = json!({ "hostname": rest.split('/').next().map(solar_core::access::host::normalise) });
     put(&mut spec, "plainHTTP", url.starts_with("http://"));
     spec
 }

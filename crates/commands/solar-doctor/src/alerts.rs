@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use solar_core::object::ObjectName;
-use solar_core::selector;
+use solar_core::naming::object::ObjectName;
+use solar_core::naming::selector;
 use solar_explain::escape::word;
 
 use crate::objects::{Finding, manual, remedy};

@@ -4,7 +4,7 @@ use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use kube::{Api, Client, ResourceExt as _};
 use serde_json::Value;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_fleet::Problem;
 
 use super::alerts::{Loadable, Monitoring, Part, Server};

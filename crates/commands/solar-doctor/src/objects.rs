@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 use serde_json::json;
-use solar_core::cache::Cache;
-use solar_core::identity::FLUX_NAMESPACE;
-use solar_core::object::ObjectName;
-use solar_core::table::IndexKey;
+use solar_core::naming::identity::FLUX_NAMESPACE;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
 use solar_explain::advice::{Advice, DOCS};
 use solar_explain::escape::word;
 use solar_terminal::counted;

@@ -8,7 +8,7 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 use solar_cluster::unreachable;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Problem, Raw, Source};
 

@@ -8,7 +8,7 @@ use http::{Method, StatusCode};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::{CheckResult, RolloutPhase, RolloutStatus};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout};
 use solar_explain::Object;
 use solar_explain::fleet::Phase;

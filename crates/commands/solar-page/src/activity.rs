@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::target_name;
 use solar_explain::fleet::Phase;
 use solar_fleet::activity::{Activity, Entry};

@@ -9,7 +9,7 @@ use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use kube::Client;
 use maud::{Markup, html};
 use solar_api::{CheckRecord, CheckReference, CheckResult, ReleaseStatus, RolloutCheckSpec};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::fleet::Phase;
 use solar_fleet::{Authors, Source};
 use solar_rollout::check;

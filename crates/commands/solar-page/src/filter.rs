@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use solar_core::selector;
+use solar_core::naming::selector;
 use solar_explain::fleet::Phase;
 
 use super::pages::Route;

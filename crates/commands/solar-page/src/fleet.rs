@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maud::{Markup, html};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::target_name;
-use solar_core::table::IndexKey;
+use solar_core::store::table::IndexKey;
 use solar_explain::fleet::{Counts, HELD, Phase, State};
 use solar_explain::releases::{self, Elsewhere};
 use solar_explain::triage::{self, Finding, Severity};

@@ -5,9 +5,9 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
 
-use solar_core::journal::Bookmark;
-use solar_core::object::ObjectName;
-use solar_core::table::IndexKey;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::journal::Bookmark;
+use solar_core::store::table::IndexKey;
 use solar_explain::{Explanation, Object, Snapshot};
 use tokio::time::Instant;
 

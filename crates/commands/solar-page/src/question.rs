@@ -3,9 +3,9 @@
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::StagePhase;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, id_in};
-use solar_core::table::IndexKey;
+use solar_core::store::table::IndexKey;
 use solar_explain::Snapshot;
 use solar_terminal::{age, counted};
 

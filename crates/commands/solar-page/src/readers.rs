@@ -17,7 +17,7 @@ use kube::api::PostParams;
 use kube::{Api, Client};
 use lru::LruCache;
 use solar_cluster::access::{is_allowed, user_of, with_token};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::{Object, Scope};
 use solar_fleet::Source;
 use tokio::sync::Semaphore;

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use maud::{Markup, html};
 use solar_api::{RolloutPhase, RolloutStatus, StagePhase};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, Stages};
 use solar_explain::Snapshot;
 use solar_explain::fleet::Phase;

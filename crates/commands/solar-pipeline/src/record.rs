@@ -6,7 +6,7 @@ use std::fmt;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde::{Deserialize, Serialize};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use crate::effect::Effect;
 

@@ -6,9 +6,9 @@ use std::rc::Rc;
 use serde::Serialize;
 use serde_json::Value;
 use solar_api::FirstInstall;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout, Stages};
-use solar_core::target::CachedTarget;
+use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Difference, Settings, differences};
 
 use super::workloads::Workload;

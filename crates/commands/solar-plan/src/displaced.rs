@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use solar_api::ReleaseSpec;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::cache::Cache;
 use solar_review::text::named;
 
 use crate::world::{Outcome, TargetOutcome};

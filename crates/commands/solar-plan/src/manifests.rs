@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use solar_build::{Object, check};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_input::drop_nulls;
 use solar_terminal::warn;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::ValueEnum;
-use solar_core::hostname::Hostname;
+use solar_core::access::hostname::Hostname;
 use solar_registries::Registries;
 
 use crate::Builder;

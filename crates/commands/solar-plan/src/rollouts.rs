@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, Stages};
+use solar_core::store::cache::Cache;
 use solar_review::text::named;
 
 use super::Finding;

@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use solar_api as api;
-use solar_core::cache::Cache;
+use solar_core::access::host;
+use solar_core::access::hostname::Hostname;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::hostname::Hostname;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::shorthand::{self, Chart};
 use solar_core::release::{self, CachedRelease, Lookup, versions};
 use solar_core::rollout::Roster;
-use solar_core::{discovery, host, profile, registry};
+use solar_core::store::cache::Cache;
+use solar_core::{discovery, profile, registry};
 
 /// Brings the Profile of `release` in line with its selector, and returns the Release with its version. If the plan
 /// `looks_up` versions, a range that the controller has yet to look up stays open.

@@ -6,14 +6,14 @@ use std::sync::Arc;
 
 use serde_json::json;
 use solar_api::{self as api, JsonObject, TargetValues};
+use solar_core::charts::{layout, values};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::delivery::Content;
-use solar_core::hash::PayloadHash;
-use solar_core::identity::{FLUX_NAMESPACE, Identity};
-use solar_core::object::ObjectName;
+use solar_core::naming::hash::PayloadHash;
+use solar_core::naming::identity::{FLUX_NAMESPACE, Identity};
+use solar_core::naming::object::ObjectName;
 use solar_core::render_task::InstalledRelease;
-use solar_core::target::{Accepted, CachedTarget};
-use solar_core::{layout, values};
+use solar_core::targets::{Accepted, CachedTarget};
 use solar_review::{Address, Setup, Side};
 use solar_rollout::diff::{Settings, flatten};
 

@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use kube::Client;
 use kube::api::{Api, PostParams};
 use solar_api::{CheckReference, CheckResult, ReleaseStatus, RolloutCheck, RolloutCheckSpec};
-use solar_core::fit::fit;
-use solar_core::object::ObjectName;
+use solar_core::naming::fit::fit;
+use solar_core::naming::object::ObjectName;
 use solar_fleet::Problem;
 
 use super::order;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use serde_json::{Value, json};
 use solar_api::{JsonObject, ReleaseRevisionSpec};
-use solar_core::hash::canonical_json;
-use solar_core::object::ObjectName;
+use solar_core::naming::hash::canonical_json;
+use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_terminal::{Color, Terminal};
 

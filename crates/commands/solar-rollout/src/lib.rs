@@ -17,8 +17,8 @@ use kube::api::{Api, ListParams};
 use solar_api::conditions::{component_version_resolved, rolled_out, summary};
 use solar_api::{ComponentVersion, Release, ReleaseRevisionSpec, RolloutStatus};
 use solar_cluster::outdated_crd;
-use solar_core::condition;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition;
 use solar_core::rollout::{self, CachedRollout};
 use solar_fleet::{Namespaced, Problem, kind_name};
 

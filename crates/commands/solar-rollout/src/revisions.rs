@@ -3,7 +3,7 @@
 use kube::Client;
 use serde::Serialize;
 use solar_api::{ReleaseRevision, ReleaseRevisionSpec, RolloutStatus};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout;
 
 use super::get;

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 use solar_api::{ReleaseBinding, RenderTask, RolloutPhase, StagePhase, TargetSkip};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::rollout::{self, target_name};
 

@@ -7,7 +7,7 @@ use solar_api::{
     ChartSource, ComponentVersion, ObjectReference, Release, ReleaseRevision, ReleaseRevisionSpec,
     ReleaseSpec, RolloutPhase, RolloutStatus,
 };
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, Action, Request};
 
 use super::{Edit, Subject, get, range, stored};

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use solar_api::{Registry, Target};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_render::TargetKeys;
 
 /// Returns a warning if the signing Secret of `registry` has changed since the Target `name` got its certificates.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use oci_registry::image_layout::{Entry, Inventory};
 use oci_registry::{signatures_tag, signers};
 use serde::{Deserialize, Serialize};
-use solar_core::layout;
+use solar_core::charts::layout;
 
 const TARGET: &str = "solar.opendefense.cloud/target";
 const ADDRESS: &str = "solar.opendefense.cloud/address";

@@ -4,8 +4,8 @@ use oci_registry::image_layout::mirror_path;
 use serde_json::json;
 use solar_api::{PullOptions, Registry, Target};
 use solar_cluster::{Connection, get};
-use solar_core::host;
-use solar_core::object::ObjectName;
+use solar_core::access::host;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 
 /// The Registry of a site.

@@ -7,7 +7,7 @@ pub mod access;
 use kube::api::Patch;
 use kube::{Api, Client};
 use serde_json::Value;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_fleet::{Namespaced, Problem, kind_name};
 use tokio::runtime::Runtime;
 

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use solar_core::delivery::Delivery;
-use solar_core::target::{self, CachedTarget};
+use solar_core::targets::{self, CachedTarget};
 use solar_explain::Snapshot;
 
 use crate::DELIVERIES;
@@ -12,8 +12,8 @@ use crate::DELIVERIES;
 pub fn deliveries(snapshot: &Snapshot, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
     let has_all_kinds = DELIVERIES.iter().all(|kind| snapshot.listing(kind) == Some(&Ok(())));
     if has_all_kinds && snapshot.namespace.is_none() && snapshot.scope.is_none() {
-        target::deliveries(&snapshot.cache, target, now)
+        targets::deliveries(&snapshot.cache, target, now)
     } else {
-        target::partial_deliveries(&snapshot.cache, target, now)
+        targets::partial_deliveries(&snapshot.cache, target, now)
     }
 }

@@ -15,8 +15,8 @@ use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomRe
 use kube::api::{ListParams, ObjectMeta};
 use kube::{Api, Client, ResourceExt as _};
 use serde_json::{Value, json};
-use solar_core::cache::Cache;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::object::{Meta, ObjectName};
+use solar_core::store::cache::Cache;
 use solar_explain::advice::Advice;
 use solar_explain::fleet::PATIENCE;
 use solar_explain::{Notice, Object, STATUS_NOT_WRITTEN, UNWRITTEN_FOR, Unwritten, advice};

@@ -2,12 +2,13 @@
 
 use kube::core::ApiResource;
 use solar_api as api;
-use solar_core::cache::HasTable;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::escape;
+use solar_core::store::cache::HasTable;
 use solar_core::{
-    component, component_version, escape, package_revision, profile, reference_grant, registry,
-    registry_binding, release, release_binding, render_artifact, render_binding, render_task, rollout,
-    rollout_check, target, target_report,
+    component, component_version, package_revision, profile, reference_grant, registry, registry_binding,
+    release, release_binding, render_artifact, render_binding, render_task, rollout, rollout_check,
+    target_report, targets,
 };
 use solar_explain::fleet::{Shown, State};
 use solar_explain::{Link, Object, Snapshot};
@@ -59,7 +60,7 @@ impl Kind {
             "RenderBinding" => Self::of::<api::RenderBinding, render_binding::CachedRenderBinding>(),
             "RenderTask" => Self::of::<api::RenderTask, render_task::CachedRenderTask>(),
             "RolloutCheck" => Self::of::<api::RolloutCheck, rollout_check::CachedCheck>(),
-            "Target" => Self { put: put_target, ..Self::of::<api::Target, target::CachedTarget>() },
+            "Target" => Self { put: put_target, ..Self::of::<api::Target, targets::CachedTarget>() },
             "TargetReport" => {
                 Self { put: put_report, ..Self::of::<api::TargetReport, target_report::CachedReport>() }
             }
@@ -121,7 +122,7 @@ fn put<K: Namespaced, R: HasTable>(
 }
 
 fn put_target(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
-    let target = put(to, name, raw, |it: &api::Target| target::CachedTarget::from(it));
+    let target = put(to, name, raw, |it: &api::Target| targets::CachedTarget::from(it));
     let unreadable = || to.cache.unreadable.get("Target", name).map(|it| State::from(&**it));
     let state = target.as_ref().map(State::from).or_else(unreadable);
     match state

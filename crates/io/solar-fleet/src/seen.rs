@@ -11,8 +11,8 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 use solar_api::names::TRACE_PARENT_ANNOTATION;
-use solar_core::object::{Meta, ObjectName};
-use solar_core::unreadable::Unreadable;
+use solar_core::naming::object::{Meta, ObjectName};
+use solar_core::store::unreadable::Unreadable;
 
 use crate::error::{ApiError, Problem, nests_too_deeply};
 use crate::namespaced::{Namespaced, kind_name};

@@ -7,7 +7,7 @@ use futures::StreamExt as _;
 use futures::future::join_all;
 use kube::api::ListParams;
 use kube::{Api, Client};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::{Gap, Object, Query, Snapshot};
 
 use crate::kinds::Kind;

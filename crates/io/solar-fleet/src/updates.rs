@@ -6,7 +6,7 @@ use futures::StreamExt as _;
 use futures::stream::{self, BoxStream};
 use kube::Api;
 use kube::runtime::watcher::{self, Event};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::Gap;
 
 use crate::Raw;

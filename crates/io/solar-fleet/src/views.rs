@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, PoisonError, Weak};
 
 use jiff::Timestamp;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::{Object, Query, Scope, Snapshot};
 
 use crate::Source;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures::StreamExt as _;
 use futures::stream::{BoxStream, SelectAll};
 use kube::{Api, Client};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::{Gap, Object, Query, Snapshot};
 
 use crate::kinds::Kind;

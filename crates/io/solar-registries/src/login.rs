@@ -8,8 +8,8 @@ use std::sync::{Mutex, PoisonError};
 
 use oci_registry::Credentials;
 use serde_json::Value;
-use solar_core::credential::{self, CredentialError, Fault};
-use solar_core::host;
+use solar_core::access::credential::{self, CredentialError, Fault};
+use solar_core::access::host;
 use solar_terminal::warning;
 
 /// How to log in to a repository.

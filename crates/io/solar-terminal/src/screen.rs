@@ -264,7 +264,7 @@ pub fn age(since: Timestamp, now: Timestamp) -> String {
 
 /// Parses a duration such as `90s`, `5m` or `1h30m`.
 pub fn duration(text: &str) -> Result<Duration, String> {
-    let span = solar_core::duration::parse(text)
+    let span = solar_core::time::duration::parse(text)
         .ok_or_else(|| format!("{text:?} is not a duration: write it like 90s, 5m or 1h30m"))?;
     Duration::try_from(span).map_err(|_| format!("{text:?} is less than zero"))
 }

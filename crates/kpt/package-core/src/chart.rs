@@ -96,8 +96,9 @@ mod tests {
     /// ComponentVersions name these digests. Other bytes need another format, beside these.
     #[test]
     fn the_bytes_of_each_format_never_change() {
-        let digests = [render_first_format, render]
-            .map(|render| solar_core::hash::sha256_hex(&render("web", 1, &kept_and_others()).unwrap().tgz));
+        let digests = [render_first_format, render].map(|render| {
+            solar_core::naming::hash::sha256_hex(&render("web", 1, &kept_and_others()).unwrap().tgz)
+        });
         assert_eq!(
             digests,
             [

@@ -10,11 +10,11 @@ use solar_api::{
     ResultField, ResultFile,
 };
 
-use solar_core::condition::{Wanted, fit_text};
 use solar_core::package_revision::fit_conflicts;
 use solar_core::package_revision::source::Files;
 use solar_core::render_task::{Fault, JobOutcome};
-use solar_core::summary::Summary;
+use solar_core::reporting::condition::{Wanted, fit_text};
+use solar_core::reporting::summary::Summary;
 
 /// Maximum size of the messages in `status.renderStatus`, in bytes. They must fit into one object together with the
 /// files.

@@ -2,12 +2,14 @@
 
 use solar_api::conditions::installed;
 use solar_api::{ChartState, RenderTaskType};
-use solar_core::object::ObjectName;
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::effect;
 use solar_core::render_task::{self, CachedRenderTask};
-use solar_core::table::IndexKey;
+use solar_core::reporting::condition;
+use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Chart, Health, Trouble};
-use solar_core::{condition, layout, target};
+use solar_core::targets;
 
 use crate::finding::{detail, findings};
 use crate::fleet::{Phase, counted, grouped};
@@ -242,7 +244,7 @@ impl Branches<'_> {
         let has_failed = cache
             .targets
             .get(target)
-            .is_some_and(|it| target::failure(&it.status.get().conditions).is_some());
+            .is_some_and(|it| targets::failure(&it.status.get().conditions).is_some());
         let is_outdated = |task: &CachedRenderTask| {
             !has_failed && render_task::failure(&task.status.get().conditions).is_some()
         };

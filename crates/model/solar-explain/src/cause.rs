@@ -4,8 +4,8 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{report_problem, rolled_out};
 use solar_api::{RolloutStatus, Stall};
-use solar_core::cache::Cache;
 pub use solar_core::delivery::cause::{Cause, Object};
+use solar_core::store::cache::Cache;
 
 use crate::fleet::Phase;
 

@@ -1,8 +1,8 @@
 //! The commits behind Releases from folders. All builds of a folder report the same version, so people are shown these.
 
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
+use solar_core::store::cache::Cache;
 use solar_core::{discovery, rollout};
 
 fn is_build(version: &str) -> bool {

@@ -11,13 +11,13 @@ use solar_api::conditions::{
     STALLED, chart_available, deletion_blocked, discovered, following, installed, oci_cleanup,
     registry_resolved, releases_rendered, removing, render_task as task_reason, report_problem, summary,
 };
-use solar_core::cache::Cache;
-use solar_core::condition;
 use solar_core::render_task::{self, CachedRenderTask};
-use solar_core::summary::observed_generation;
-use solar_core::table::{CachedObject, IndexKey};
-use solar_core::target::CachedTarget;
+use solar_core::reporting::condition;
+use solar_core::reporting::summary::observed_generation;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::{CachedObject, IndexKey};
 use solar_core::target_report::trust::Trust;
+use solar_core::targets::CachedTarget;
 
 use crate::cause::{Cause, Explanation, Object, Step};
 use crate::fleet::Phase;
@@ -269,7 +269,7 @@ impl<'a> Facts<'a> {
             },
         };
         let mut own = reported(object, &format!("is not ready: {reason}"), cause, ready);
-        own.path[0].since = solar_core::target::since(&conditions);
+        own.path[0].since = solar_core::targets::since(&conditions);
         if !own.is_broken() {
             return Some(own.then(next));
         }

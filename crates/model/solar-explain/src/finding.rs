@@ -7,8 +7,8 @@ use solar_api::conditions::{
     available, installed, package_revision, registry_ready, render_task, report_problem, summary,
     token_expiring,
 };
-use solar_core::cache::Cache;
-use solar_core::condition;
+use solar_core::reporting::condition;
+use solar_core::store::cache::Cache;
 
 use crate::explain::is_unprocessed;
 use crate::fleet::{DELETING, NOT_RECONCILED, Phase};

@@ -8,10 +8,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use serde::Serialize;
 use solar_api::TargetStatus;
 use solar_api::conditions::{bootstrap_ready, installed, ready, registry_resolved, releases_rendered};
-use solar_core::object::ObjectName;
-use solar_core::target::HoldReason;
-use solar_core::unreadable::Unreadable;
-use solar_core::{condition, target};
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition;
+use solar_core::store::unreadable::Unreadable;
+use solar_core::targets;
+use solar_core::targets::HoldReason;
 
 use crate::advice::{self, Advice};
 use crate::cause::Explanation;
@@ -121,7 +122,7 @@ impl From<&Unreadable> for State {
     fn from(target: &Unreadable) -> Self {
         let reason = solar_api::conditions::summary::UNREADABLE.to_owned();
         let message = target.message().chars().take(MAX_MESSAGE).collect();
-        Self { phase: Phase::Failed, reason, message, since: target::since(&target.status.conditions) }
+        Self { phase: Phase::Failed, reason, message, since: targets::since(&target.status.conditions) }
     }
 }
 
@@ -146,7 +147,7 @@ impl State {
         let installed = condition::find(conditions, installed::TYPE).filter(|_| ready.status == "True");
         match installed {
             Some(installed) => Self::of_installation(installed),
-            None => Self { since: target::since(conditions), ..Self::of_condition(ready) },
+            None => Self { since: targets::since(conditions), ..Self::of_condition(ready) },
         }
     }
 

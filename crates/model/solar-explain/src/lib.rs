@@ -32,7 +32,7 @@ pub use references::named_artifacts;
 pub use references::referred;
 pub use scope::Scope;
 pub use snapshot::{Gap, Notice, OBSTACLES, Query, Snapshot};
-pub use solar_core::escape;
+pub use solar_core::reporting::escape;
 pub use tree::{Node, Tree};
 
 /// The cause in the report of a cluster that lacks the kinds of Flux.

@@ -1,11 +1,12 @@
 //! The references between objects.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 use solar_core::package_revision::source;
-use solar_core::table::IndexKey;
-use solar_core::{names, registry, registry_binding};
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
+use solar_core::{registry, registry_binding};
 
 use crate::cause::Object;
 

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use solar_api::conditions::summary;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use crate::branches::Branches;
 use crate::explain::ends_at;

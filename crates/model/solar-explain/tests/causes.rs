@@ -4,16 +4,16 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use solar_api as api;
-use solar_core::cache::Cache;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_task::CachedRenderTask;
-use solar_core::target::CachedTarget;
+use solar_core::store::cache::Cache;
 use solar_core::target_report::CachedReport;
+use solar_core::targets::CachedTarget;
 use solar_explain::{Facts, Object, Snapshot, Unwritten, advice, explain};
 
 /// Returns an object of the namespace `fleet`. Each condition is a type, a status, a reason and a message.

@@ -2,17 +2,16 @@
 
 use serde_json::json;
 use solar_api::{BootstrapConfig, BootstrapInput, BootstrapRelease, JsonObject};
-use solar_core::fit::fit;
-use solar_core::identity::Identity;
+use solar_core::naming::fit::fit;
+use solar_core::naming::identity::Identity;
 
 use crate::chart::{self, RenderedChart};
-use crate::check;
 use crate::data_file::DataFile;
 use crate::error::RenderError;
 use crate::helm_storage::Repeated;
 use crate::release::MAX_LABEL_VALUE;
 use crate::source::Source;
-use crate::values_json;
+use crate::{check, values_json};
 
 const TEMPLATES: [(&str, &str); 6] = [
     ("templates/_arrivals.tpl", include_str!("../templates/bootstrap/_arrivals.tpl")),
@@ -127,7 +126,7 @@ impl<'a> Entry<'a> {
         let address = (release.repository.as_str(), release.insecure);
         let source =
             Source::new(field, address, release.pull_secret_name.as_deref(), release.pull_options.as_ref())?;
-        let values = solar_core::values::of_entry(release, userdata).map_err(RenderError)?;
+        let values = solar_core::charts::values::of_entry(release, userdata).map_err(RenderError)?;
         let values = values.map(|values| values_json::to_json(&values, "values"));
         Ok(Self {
             unique_name,

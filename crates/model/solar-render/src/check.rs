@@ -1,7 +1,7 @@
 //! Validates fields that Helm, Flux, Kubernetes or the registry would reject later. Errors name the field and the fix.
 
-use solar_core::host;
-use solar_core::identity::Identity;
+use solar_core::access::host;
+use solar_core::naming::identity::Identity;
 
 use crate::error::RenderError;
 

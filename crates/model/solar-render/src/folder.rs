@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solar_api::JsonObject;
 use solar_core::discovery;
-use solar_core::hash::sha256_hex;
+use solar_core::naming::hash::sha256_hex;
 
 pub use self::flux_syntax::is_substitution_disabled;
 pub use self::secrets::{DECRYPTION_FLAG, encrypted_secret, mark_encrypted};

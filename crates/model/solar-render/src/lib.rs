@@ -23,7 +23,7 @@
 //! `spec.values` of the HelmRelease, like the userdata.
 //!
 //! # Stable bytes
-//! If the bytes of a chart change, [`TEMPLATE_VERSION`](solar_core::content::TEMPLATE_VERSION) must change, too. The
+//! If the bytes of a chart change, [`TEMPLATE_VERSION`](solar_core::charts::content::TEMPLATE_VERSION) must change, too. The
 //! golden tests check the bytes.
 
 mod bootstrap;

@@ -1,7 +1,7 @@
 //! Size limits of Helm and Flux.
 
 /// Maximum size of a file in a chart, in bytes. Helm and Flux reject larger files.
-pub const MAX_FILE: usize = solar_core::payload::MAX_FILE;
+pub const MAX_FILE: usize = solar_core::charts::payload::MAX_FILE;
 
 /// Maximum total size of the files of a chart, in bytes. Flux rejects larger charts.
 pub const MAX_CHART: usize = 10 * 1024 * 1024;

@@ -3,17 +3,15 @@
 use std::collections::BTreeMap;
 
 use solar_api::{EntrypointType, HelmPatch, ReleaseConfig, ResolvedResourceAccess, WorkloadSettings};
-use solar_core::fit::fit;
-use solar_core::settings;
+use solar_core::charts::settings;
+use solar_core::naming::fit::fit;
 
 use crate::chart::{self, RenderedChart};
-use crate::check;
 use crate::data_file::DataFile;
 use crate::error::RenderError;
 use crate::helm_storage::Repeated;
 use crate::source::Source;
-use crate::values_json;
-use crate::values_template;
+use crate::{check, values_json, values_template};
 
 const TEMPLATES: [(&str, &str); 5] = [
     ("templates/_failure.tpl", include_str!("../templates/shared/_failure.tpl")),

@@ -293,7 +293,7 @@ impl From<&Value> for HelmRelease {
             waits: object["spec"]["upgrade"]["disableWait"] != true,
             timeout: object["spec"]["timeout"]
                 .as_str()
-                .and_then(solar_core::duration::parse)
+                .and_then(solar_core::time::duration::parse)
                 .unwrap_or(DEFAULT_TIMEOUT),
             has_objects: status["inventory"]["entries"].as_array().map(|it| !it.is_empty()),
             inventory: inventory.as_ref().map(|entries| entries.iter().filter_map(Id::of).collect()),

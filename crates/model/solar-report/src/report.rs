@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{ChartState, HealthState, ReportedChart, TargetReportSpec};
-use solar_core::hash::PayloadHash;
-use solar_core::{condition, escape};
+use solar_core::naming::hash::PayloadHash;
+use solar_core::reporting::{condition, escape};
 
 use crate::advice;
 use crate::health::{Examination, Workloads};
@@ -94,7 +94,7 @@ fn combine(flux: Flux<'_>, mut examination: Option<&mut Examination<'_>>) -> Tar
     let source = flux.source(top);
     let keys = source.filter(|it| it.verifies).and_then(|it| it.trusted_keys.as_deref()).unwrap_or_default();
     TargetReportSpec {
-        template_version: Some(solar_core::content::TEMPLATE_VERSION.into()),
+        template_version: Some(solar_core::charts::content::TEMPLATE_VERSION.into()),
         verifies: source.map(|it| it.verifies),
         trusted_keys: keys
             .split_whitespace()

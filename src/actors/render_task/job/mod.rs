@@ -13,15 +13,15 @@ use object_actors::Undelivered;
 use oci_registry::Artifact;
 use solar_api::RenderTask;
 use solar_api::names::RENDER_REQUEST_ANNOTATION;
-use solar_core::actor::ActorKey;
-use solar_core::content;
-use solar_core::event::NewEvent;
-use solar_core::object::{ObjectName, Revision};
+use solar_core::charts::content;
+use solar_core::naming::object::{ObjectName, Revision};
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::render_task::{
     CachedRenderTask, JobOutcome, Origin, RENDER_TASK, TaskMemory, is_owned_by_target,
 };
-use solar_core::target::TARGET;
+use solar_core::reporting::event::NewEvent;
+use solar_core::store::actor::ActorKey;
+use solar_core::targets::TARGET;
 use solar_render::RenderedChart;
 use tokio::time::Instant;
 use tracing::field::Empty;

@@ -8,13 +8,13 @@ use oci_registry::{
 };
 use solar_api::conditions::{render_task as reason, summary};
 use solar_api::{RenderTask, RenderTaskType};
-use solar_core::actor::ActorKey;
-use solar_core::condition;
 use solar_core::delivery::cause::Cause;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::{REGISTRY, SigningSecret};
 use solar_core::render_artifact::{Owner, PushDecision, PushRequest, Written};
 use solar_core::render_task::{self, CachedRenderTask, JobOutcome, Signed, is_owned_by_target};
+use solar_core::reporting::condition;
+use solar_core::store::actor::ActorKey;
 use solar_render::TargetKeys;
 use tokio::sync::oneshot;
 use tokio::time::Instant;

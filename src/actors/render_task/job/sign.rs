@@ -8,10 +8,10 @@ use oci_registry::{
     Artifact, Digest, Endpoint, MANIFEST_MEDIA_TYPE, Signatures, StoredSignatures, UntagProgress,
     delete_signatures,
 };
-use solar_core::condition;
-use solar_core::event::NewEvent;
 use solar_core::render_artifact::Written;
 use solar_core::render_task::JobOutcome;
+use solar_core::reporting::condition;
+use solar_core::reporting::event::NewEvent;
 use solar_render::TargetKeys;
 use tokio::sync::oneshot;
 

@@ -5,7 +5,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use lru::LruCache;
-use solar_core::moment::Moment;
+use solar_core::time::moment::Moment;
 
 /// How long a list of tags counts. Another client could push meanwhile.
 const FRESH: Duration = Duration::from_secs(5);

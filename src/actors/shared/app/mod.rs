@@ -15,10 +15,10 @@ use dashmap::DashMap;
 use krm::FunctionRunner;
 use object_actors::{Actors, Application, Kind, MetricNames, ReconcileReason, Settings, Spawner};
 use oci_registry::RegistryClient;
-use solar_core::actor::ActorKey;
-use solar_core::last_secrets::LastSecrets;
-use solar_core::moment::Moment;
+use solar_core::access::last_secrets::LastSecrets;
 use solar_core::render_artifact::FormerHosts;
+use solar_core::store::actor::ActorKey;
+use solar_core::time::moment::Moment;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 

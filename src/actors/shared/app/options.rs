@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use solar_core::actor::ActorKind;
 use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::component_version::availability::AvailabilityOptions;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
 use solar_core::release::RELEASE;
 use solar_core::render_artifact::ArtifactOptions;
-use solar_core::target::TargetOptions;
+use solar_core::store::actor::ActorKind;
+use solar_core::targets::TargetOptions;
 
 /// The options of the controller, set once at startup.
 #[derive(Clone, Debug)]

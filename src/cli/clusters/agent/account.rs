@@ -14,8 +14,8 @@ use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::{GROUP, Target, TargetReport, TargetReportSpec};
 use solar_cluster::{Connection, get};
-use solar_core::fit::fit;
-use solar_core::object::ObjectName;
+use solar_core::naming::fit::fit;
+use solar_core::naming::object::ObjectName;
 use solar_terminal::{duration, say, warn};
 
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};

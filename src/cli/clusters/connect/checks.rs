@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 use solar_api::{Registry, Target, TargetReportSpec};
-use solar_core::host::split_repository;
-use solar_core::layout;
-use solar_core::object::ObjectName;
+use solar_core::access::host::split_repository;
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
 
 const CONCURRENT: &str = "--concurrent=20";
 const CANCEL: &str = "--feature-gates=CancelHealthCheckOnNewRevision=true";

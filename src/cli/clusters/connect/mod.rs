@@ -20,9 +20,9 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solar_api::{ObjectReference, Registry, Target, TargetReport, TargetSpec};
 use solar_cluster::{Connection, explain, get};
-use solar_core::object::ObjectName;
-use solar_core::target::CachedTarget;
+use solar_core::naming::object::ObjectName;
 use solar_core::target_report::{CachedReport, standing};
+use solar_core::targets::CachedTarget;
 use solar_explain::escape;
 use solar_terminal::{duration, say, warn};
 

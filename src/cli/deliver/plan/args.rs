@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use solar_build::{Access, PlainHttp};
-use solar_core::hostname::Hostname;
+use solar_core::access::hostname::Hostname;
 use solar_plan::{Finding, Format, Rendering, Request};
 use solar_registries::Threads;
 

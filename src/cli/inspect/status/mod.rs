@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use kube::Client;
 use serde::Serialize;
 use solar_cluster::{Connection, unreachable};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant;
 use solar_core::release::ReleaseState;
 use solar_core::target_report::trust;

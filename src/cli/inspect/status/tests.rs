@@ -1,7 +1,7 @@
 //! The summary of fleets without a cluster.
 
 use jiff::Timestamp;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, State, Summary, summary};
 use solar_explain::triage::Finding;
 use solar_explain::{Notice, advice};

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use clap::Args;
 use kube::Client;
 use solar_cluster::Connection;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::advice::{self, Advice};
 use solar_explain::{Object, Tree, escape};
 use solar_fleet::Source;

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::{Gap, Object, Query, Snapshot, Tree};
 use solar_fleet::Raw;

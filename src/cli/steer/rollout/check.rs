@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use kube::Client;
 use kube::api::Api;
 use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::Authors;
 use solar_pipeline::check::{Job, Outcome, Program, Prometheus, Test};

@@ -8,7 +8,7 @@ use serde::Serialize;
 use serde_json::json;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
 use solar_api::{CheckRecord, Expedite, ReleaseRevision, RolloutStatus};
-use solar_core::condition::{MAX_NOTE, fit_text};
+use solar_core::reporting::condition::{MAX_NOTE, fit_text};
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_fleet::Authors;

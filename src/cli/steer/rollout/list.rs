@@ -3,7 +3,7 @@
 use kube::Client;
 use serde::Serialize;
 use solar_api::{CheckReference, Release, RolloutStatus};
-use solar_core::object::Meta;
+use solar_core::naming::object::Meta;
 use solar_explain::fleet::NOT_RECONCILED;
 use solar_fleet::{Raw, Source};
 use solar_rollout::current_condition;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args, Subcommand};
 use kube::Client;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_rollout::{Edit, Order, Subject};
 use solar_terminal::{Output, Terminal, duration};
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StageStatus;
 use solar_api::conditions::{STALLED, deliverable, rolled_out};
-use solar_core::condition;
+use solar_core::reporting::condition;
 use solar_explain::escape;
 use solar_fleet::Source;
 use solar_rollout::{Subject, staged};

@@ -12,7 +12,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use kube::{Api, Client};
 use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::Problem;
 use solar_rollout::Subject;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process_group};
 use solar_api::{CheckReference, CheckResult};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use tokio::process::{Child, Command};
 
 use super::Verdict;

@@ -3,7 +3,7 @@
 use http::StatusCode;
 use serde_json::Value;
 use solar_api::CheckResult;
-use solar_core::condition::fit_text;
+use solar_core::reporting::condition::fit_text;
 use solar_terminal::counted;
 
 use super::Verdict;

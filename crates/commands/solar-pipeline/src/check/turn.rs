@@ -6,7 +6,8 @@ use solar_api::{
     CheckReference, CheckResult, Release, ReleaseStatus, RolloutPhase, RolloutStatus, StagePhase,
 };
 use solar_core::release::CachedRelease;
-use solar_core::{condition, rollout};
+use solar_core::reporting::condition;
+use solar_core::rollout;
 use solar_rollout::check::known;
 use solar_rollout::current_condition;
 

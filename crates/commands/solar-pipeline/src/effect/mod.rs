@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use kube::Client;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use solar_core::object::ObjectName;
-use solar_core::table::IndexKey;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::table::IndexKey;
 use solar_explain::{Gap, Query, Snapshot};
 use solar_fleet::Source;
 

@@ -6,8 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use solar_api::names;
-use solar_core::selector;
-use solar_core::target::CachedTarget;
+use solar_core::naming::selector;
+use solar_core::targets::CachedTarget;
 
 use super::{Edit, union};
 use crate::stamp::Stamp;
@@ -188,7 +188,7 @@ fn of_target(old: &Value, new: &Value) -> Vec<Reach> {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
-    use solar_core::object::ObjectName;
+    use solar_core::naming::object::ObjectName;
 
     use super::*;
     use crate::effect::Effect;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use kube::Client;
-use solar_core::cache::Cache;
-use solar_core::hash::PayloadHash;
-use solar_core::object::ObjectName;
-use solar_core::table::IndexKey;
+use solar_core::naming::hash::PayloadHash;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
 use solar_explain::{Gap, Object};
 use solar_fleet::{DELIVERIES, Watches};
 

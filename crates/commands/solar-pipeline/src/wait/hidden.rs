@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use solar_api::conditions::{deliverable, installed};
 use solar_api::{Gate, RolloutPhase, TargetCounts};
-use solar_core::condition;
-use solar_core::object::ObjectName;
-use solar_core::table::IndexKey;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition;
+use solar_core::store::table::IndexKey;
 use solar_explain::Object;
 
 use super::interest::{Way, Ways};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use super::Which;
 use super::report::Verdict;

@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use solar_core::cache::Cache;
+use solar_core::access::hostname;
 use solar_core::delivery::Content;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::naming::selector;
 use solar_core::registry::CachedRegistry;
-use solar_core::table::IndexKey;
-use solar_core::target::CachedTarget;
-use solar_core::{hostname, registry_binding, selector};
+use solar_core::registry_binding;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::CachedTarget;
 
 use super::history::Subject;
 use crate::effect::Reach;

@@ -6,15 +6,18 @@ use std::sync::Arc;
 
 use solar_api::conditions::{accepted, ready, releases_rendered, removing};
 use solar_api::{Gate, RolloutPhase, TargetStatus};
+use solar_core::charts::layout;
 use solar_core::delivery::{Contact, Delivery, Evidence, State};
-use solar_core::hash::PayloadHash;
-use solar_core::object::ObjectName;
+use solar_core::naming::hash::PayloadHash;
+use solar_core::naming::object::ObjectName;
+use solar_core::relations::grant;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_task::CachedRenderTask;
-use solar_core::table::{CachedObject as _, IndexKey};
-use solar_core::target::{self, CachedTarget, HoldReason, TargetMemory, TargetOptions, TargetStep};
+use solar_core::reporting::condition;
+use solar_core::store::table::{CachedObject as _, IndexKey};
 use solar_core::target_report::{Silence, last_observation, standing};
-use solar_core::{condition, grant, layout, profile, rollout};
+use solar_core::targets::{self, CachedTarget, HoldReason, TargetMemory, TargetOptions, TargetStep};
+use solar_core::{profile, rollout};
 use solar_explain::{Cause, Object};
 
 use super::interest::{Rule, Way, Ways, is_affected};
@@ -103,7 +106,7 @@ pub(super) fn of(view: &View<'_>, rules: &[Rule<'_>], target: &CachedTarget) -> 
         return Vec::new();
     }
     let deliveries =
-        target::deliveries(cache, target, view.now).into_iter().map(|it| (it.release.clone(), it)).collect();
+        targets::deliveries(cache, target, view.now).into_iter().map(|it| (it.release.clone(), it)).collect();
     let site = Site { view, target, status: target.status.get(), deliveries, has_work: OnceCell::new() };
     let mut releases: BTreeSet<_> = rules.iter().filter_map(|it| it.release()).collect();
     releases.extend(site.deliveries.keys().chain(target.holds.iter().map(|it| &it.0)).cloned());
@@ -230,7 +233,7 @@ impl Site<'_> {
     fn has_work(&self) -> bool {
         *self.has_work.get_or_init(|| {
             let (cache, name) = (self.view.cache(), &self.target.meta.name);
-            let plan = target::decide(
+            let plan = targets::decide(
                 cache,
                 self.target,
                 &TargetMemory::default(),
@@ -295,10 +298,10 @@ impl Site<'_> {
             Some(pending(RENDERING))
         } else if let Some(held) = self.hold(&delivery.release) {
             Some(held)
-        } else if target::has_current_chart(&self.status) {
+        } else if targets::has_current_chart(&self.status) {
             None
         } else {
-            let failure = target::failure(&self.status.conditions).filter(|_| self.status.held.is_empty());
+            let failure = targets::failure(&self.status.conditions).filter(|_| self.status.held.is_empty());
             Some(
                 failure
                     .map_or_else(|| pending(RENDERING), |it| (Standing::Failing, it.message.as_str().into())),
@@ -315,7 +318,7 @@ impl Site<'_> {
             }
             _ => Standing::Pending,
         };
-        Some((standing, target::message_of(held).into()))
+        Some((standing, targets::message_of(held).into()))
     }
 
     fn arrival(&self, delivery: &Delivery, ways: &Ways) -> Found {
@@ -346,7 +349,7 @@ impl Site<'_> {
             .iter()
             .any(|it| [accepted::UNIQUE_NAME_TAKEN, accepted::ANTI_AFFINITY].contains(&&*it.reason));
         let yields = has_rival && self.target.hold_of(release) != Some(HoldReason::NotAccepted);
-        Some((if yields { Standing::Yields } else { Standing::Refused }, target::refusal(binding)?.into()))
+        Some((if yields { Standing::Yields } else { Standing::Refused }, targets::refusal(binding)?.into()))
     }
 
     /// Judges a workload that gets nothing new. The controller tries new credentials only with its next attempt, so their failure is

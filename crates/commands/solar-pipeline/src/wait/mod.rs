@@ -22,7 +22,7 @@ mod report;
 mod session;
 mod view;
 
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 pub use self::report::{Format, Report};
 pub use self::session::follow;

@@ -7,12 +7,14 @@ use solar_api::conditions::{
     STALLED, component_version_resolved, deliverable, rolled_out, settings_valid, targets_bound, values_valid,
 };
 use solar_api::{Gate, Stall};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::relations::grant;
+use solar_core::relations::share::Share;
 use solar_core::release::{CachedRelease, shorthand};
-use solar_core::share::Share;
-use solar_core::table::{CachedObject as _, IndexKey};
-use solar_core::target::{self, CachedTarget};
-use solar_core::{condition, grant, profile, rollout};
+use solar_core::reporting::condition;
+use solar_core::store::table::{CachedObject as _, IndexKey};
+use solar_core::targets::{self, CachedTarget};
+use solar_core::{profile, rollout};
 use solar_explain::Object;
 
 use super::hidden;
@@ -134,7 +136,7 @@ fn reached(view: &View<'_>, release: &CachedRelease, marks: &Marks) -> Verdict {
     };
     let is_lost = marks.values().all(|it| it.standing == Standing::Refused)
         && cache.release_bindings.by(&key).all(|it| it.is_refused());
-    target::refusal(first)
+    targets::refusal(first)
         .filter(|_| is_lost)
         .map_or(Verdict::Done, |why| Verdict::Failing(format!("It reaches no Target: {why}")))
 }

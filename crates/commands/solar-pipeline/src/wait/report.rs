@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use serde::Serialize;
 use serde_json::json;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_explain::fleet::{counted, grouped};
 

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
+use solar_core::store::cache::Cache;
 use solar_explain::{Cause, Object, Snapshot};
 
 use super::history::Subject;

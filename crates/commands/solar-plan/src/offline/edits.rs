@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use crate::manifests::Manifest;
 

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use solar_build::Object;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use super::edits::{Key, key};
 use crate::manifests::{self, Manifest};

@@ -9,7 +9,7 @@ mod unknown;
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use solar_core::hostname::Hostname;
+use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
 use solar_terminal::interruption::interruptible;
 

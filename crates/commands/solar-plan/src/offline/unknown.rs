@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use solar_build::{Object, check};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 
 use super::edits::Edits;

@@ -7,7 +7,7 @@ mod revisions;
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_review::helm::Helm;

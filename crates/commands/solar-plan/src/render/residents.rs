@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_review::{Resident, Stay};
 
 use crate::changes::{Action, Groups};

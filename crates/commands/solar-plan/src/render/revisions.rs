@@ -6,10 +6,10 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use kube::Client;
 use solar_api::{JsonObject, Release, ReleaseRevisionSpec, ReleaseSpec};
-use solar_core::object::ObjectName;
+use solar_core::charts::values::{self, PerCluster};
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::Stages;
-use solar_core::target::CachedTarget;
-use solar_core::values::{self, PerCluster};
+use solar_core::targets::CachedTarget;
 use solar_review::{Job, Review, Setup, Side, Stage};
 
 use super::{Access, Built};

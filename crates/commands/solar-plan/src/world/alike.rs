@@ -7,12 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_core::hash::PayloadHash;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::hash::PayloadHash;
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::registry_binding::{self, Targets};
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::table::IndexKey;
-use solar_core::target::CachedTarget;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::CachedTarget;
 
 use super::World;
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde_json::json;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::profile::{self, CachedProfile, Refusals};
 use solar_core::release::shorthand;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::table::IndexKey;
+use solar_core::store::table::IndexKey;
 
 use super::{Installed, Manifest, Outcome, World};
 

@@ -8,9 +8,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use solar_api::{BootstrapRelease, JsonObject, TargetValues};
 use solar_build::parallel;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_task::InstalledRelease;
-use solar_core::target::{self, Accepted, CachedTarget, Installation, Preview, Start, TargetOptions};
+use solar_core::targets::{self, Accepted, CachedTarget, Installation, Preview, Start, TargetOptions};
 
 use super::World;
 use crate::workloads::Taken;
@@ -126,7 +126,7 @@ impl World {
         let options = TargetOptions { removal_delay: Duration::ZERO, ..TargetOptions::standard() };
         let none = JsonObject::new();
         let userdata = self.userdata(&target.meta.name).unwrap_or(&none);
-        target::preview(self.cache(), (target, userdata), start, &options, now)
+        targets::preview(self.cache(), (target, userdata), start, &options, now)
     }
 
     fn previewed(&self, target: &Arc<CachedTarget>, preview: Arc<Preview>, model: &ObjectName) -> Previewed {

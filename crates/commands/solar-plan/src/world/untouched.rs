@@ -5,17 +5,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_core::cache::Cache;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::profile::{self, CachedProfile};
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::{self, CachedRegistryBinding};
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::table::IndexKey;
-use solar_core::target::{CachedTarget, Preview};
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::{CachedTarget, Preview};
 
 use super::previews::Previewed;
 

@@ -8,9 +8,10 @@ use solar_api::conditions::ready;
 use solar_api::names::{IMAGES_ANNOTATION, SKIP_IMAGES_ANNOTATION};
 use solar_api::{BootstrapRelease, Registry, Release, ReleaseInput, RenderTask, Target, TargetReport};
 use solar_cluster::{Connection, explain, get};
-use solar_core::object::ObjectName;
-use solar_core::target::{self, HoldReason};
-use solar_core::{condition, layout};
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition;
+use solar_core::targets::{self, HoldReason};
 use solar_terminal::program::program_name;
 
 use super::doubts::Doubts;
@@ -165,7 +166,7 @@ pub(super) async fn tasks(connection: &Connection, target: &ObjectName) -> Resul
 fn check_status(name: &ObjectName, target: &Target, doubts: &Doubts) -> Result<(), String> {
     let current =
         target.status.as_ref().filter(|it| Some(it.observed_generation) == target.metadata.generation);
-    if !current.is_some_and(target::has_current_chart) {
+    if !current.is_some_and(targets::has_current_chart) {
         let ready = current.and_then(|status| condition::find(&status.conditions, ready::TYPE));
         let why = ready.map_or("its last change was not reconciled yet", |ready| &ready.message);
         let program = program_name();
@@ -178,7 +179,7 @@ fn check_status(name: &ObjectName, target: &Target, doubts: &Doubts) -> Result<(
     }
     for held in current.iter().flat_map(|status| &status.held) {
         if HoldReason::of(held) != HoldReason::Leaving {
-            let why = target::message_of(held);
+            let why = targets::message_of(held);
             doubts.raise(&format!(
                 "Target {name} holds Release {}, so the file has nothing new for it: {why}",
                 held.release

@@ -2,8 +2,8 @@
 
 use solar_api::{BootstrapRelease, ChartState, RenderTask};
 use solar_cluster::Connection;
-use solar_core::hash::PayloadHash;
-use solar_core::object::ObjectName;
+use solar_core::naming::hash::PayloadHash;
+use solar_core::naming::object::ObjectName;
 use solar_core::target_report::{Chart, TroubleKind};
 use solar_explain::Gap;
 use solar_fleet::Source;

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use oci_registry::{Digest, signatures_tag};
 use solar_api::JsonObject;
 use solar_api::names::SKIP_IMAGES_ANNOTATION;
-use solar_core::host;
+use solar_core::access::host;
 use solar_explain::escape;
 use solar_review::helm::Helm;
 use solar_terminal::say;

@@ -19,7 +19,7 @@ use jiff::Timestamp;
 use oci_registry::Digest;
 use oci_registry::image_layout::Inventory;
 use solar_cluster::Connection;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_registries::Registries;
 use solar_review::helm::Helm;
 

@@ -9,8 +9,8 @@ use oci_registry::image_layout::MAX_MANIFESTS;
 use oci_registry::{
     Address, Contents, Digest, Endpoint, OciError, Parts, Reference, chart_layer, is_placeholder_manifest,
 };
-use solar_core::host;
-use solar_core::hostname::{Hostname, is_within};
+use solar_core::access::host;
+use solar_core::access::hostname::{Hostname, is_within};
 use solar_registries::{Registries, TRANSFERS};
 
 use super::wanted::{Role, Wanted};

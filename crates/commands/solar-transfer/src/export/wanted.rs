@@ -8,7 +8,7 @@ use component_model::ImageReference;
 use oci_registry::image_layout::Entry;
 use oci_registry::{Address, Digest, Reference};
 use solar_api::ResolvedResourceAccess;
-use solar_core::host;
+use solar_core::access::host;
 
 /// Why an artifact is exported. The order is that of the tags at the site, where the bootstrap chart starts the update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

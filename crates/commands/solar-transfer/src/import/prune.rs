@@ -92,7 +92,8 @@ async fn served_by_records(site: &Site, others: &[Record]) -> Result<Served, Str
 
 /// Checks that the records have the last versions of all other bootstrap charts in the registry. Their clusters may run any of them.
 fn check_known(served: &Served, own: &Record, others: &[Record]) -> Result<(), String> {
-    let is_about = |record: &Record, path: &str| *solar_core::layout::chart_path(path) == *record.chart_path;
+    let is_about =
+        |record: &Record, path: &str| *solar_core::charts::layout::chart_path(path) == *record.chart_path;
     for (path, versions) in served.iter().filter(|(path, _)| !is_about(own, path)) {
         let files = || others.iter().filter(|it| is_about(it, path)).flat_map(|it| &it.files);
         let mut last = versions.iter().rev().take(KEPT_FILES);

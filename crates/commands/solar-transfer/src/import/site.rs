@@ -6,9 +6,9 @@ use oci_registry::{
     Blob, Contents, Endpoint, MANIFEST_MEDIA_TYPE, OciError, Parts, Reference, check_repository,
 };
 use serde_json::json;
-use solar_core::hash::sha256_hex;
-use solar_core::hostname::{Hostname, is_within};
-use solar_core::layout;
+use solar_core::access::hostname::{Hostname, is_within};
+use solar_core::charts::layout;
+use solar_core::naming::hash::sha256_hex;
 use solar_registries::Registries;
 
 use super::record::{MAX_RECORD, Record};

@@ -14,8 +14,6 @@ use solar_api::{
     Lifecycle, PackageRevision, PackageRevisionResources, PackageRevisionResourcesStatus,
     PackageRevisionStatus, ReadinessGate,
 };
-use solar_core::cache::Cache;
-use solar_core::condition::MAX_MESSAGE;
 use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, label_step};
 use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::PackageProgress;
@@ -25,7 +23,9 @@ use solar_core::package_revision::{
     fit_conflicts, is_numbered_before, next, next_beside_porch, restored_annotation, workspace,
 };
 use solar_core::render_task::{Fault, JobOutcome};
-use solar_core::triggers::{Affected, Triggers as _};
+use solar_core::reporting::condition::MAX_MESSAGE;
+use solar_core::store::cache::Cache;
+use solar_core::store::triggers::{Affected, Triggers as _};
 
 /// A PackageRevision with some fields replaced.
 fn revision(patch: Value) -> PackageRevision {

@@ -2,18 +2,17 @@
 //!
 //! Errors never contain anything of a Secret's content, not even the position of a syntax error.
 
-use base64::Engine as _;
-use base64::alphabet;
 use base64::engine::general_purpose::{GeneralPurpose, NO_PAD, PAD};
+use base64::{Engine as _, alphabet};
 use k8s_openapi::api::core::v1::Secret;
 use oci_names::Credentials;
 use serde_json::{Map, Value};
 
-use crate::cache::Cache;
-use crate::host;
-use crate::hostname::is_within;
-use crate::object::ObjectName;
-use crate::table::IndexKey;
+use crate::access::host;
+use crate::access::hostname::is_within;
+use crate::naming::object::ObjectName;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 const DOCKER_CONFIG_TYPE: &str = "kubernetes.io/dockerconfigjson";
 const DOCKER_CONFIG_KEY: &str = ".dockerconfigjson";

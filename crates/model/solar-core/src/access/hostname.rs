@@ -4,7 +4,7 @@ use std::fmt;
 
 use oci_names::check_repository;
 
-use crate::host::{self, HostError};
+use crate::access::host::{self, HostError};
 
 /// A host with a path, both normalised.
 #[derive(Clone, Debug, PartialEq, Eq)]

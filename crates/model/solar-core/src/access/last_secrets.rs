@@ -10,12 +10,14 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::Secret;
 use oci_names::Digest;
 
-use crate::cache::Cache;
-use crate::moment::Moment;
-use crate::object::ObjectName;
+use crate::access::hostname;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
+use crate::relations::grant;
 use crate::render_artifact::CachedRenderArtifact;
-use crate::{grant, hostname, layout};
+use crate::store::cache::Cache;
+use crate::time::moment::Moment;
 
 /// Maximum number of Registries whose Secrets are remembered.
 const MAX_REMEMBERED: usize = 1_000;

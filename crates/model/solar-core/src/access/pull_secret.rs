@@ -7,15 +7,15 @@ use std::sync::Arc;
 
 use solar_api as api;
 
-use crate::cache::Cache;
-use crate::grant;
-use crate::hostname::is_within;
-use crate::object::ObjectName;
-use crate::pull_access::PullAccess;
+use crate::access::hostname::is_within;
+use crate::access::pull_access::PullAccess;
+use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
 use crate::registry::CachedRegistry;
 use crate::registry_binding::{self, Targets};
-use crate::table::IndexKey;
+use crate::relations::grant;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// The pull secrets that a Target's RegistryBindings define.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

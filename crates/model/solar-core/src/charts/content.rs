@@ -9,11 +9,11 @@ use std::sync::Arc;
 use serde_json::{Value, json};
 use solar_api as api;
 
-use crate::hash::{ContentHash, PayloadHash};
-use crate::hostname;
-use crate::layout;
-use crate::memo::{LARGEST_INPUT, Memo};
-use crate::pull_access::PullAccess;
+use crate::access::hostname;
+use crate::access::pull_access::PullAccess;
+use crate::charts::layout;
+use crate::naming::hash::{ContentHash, PayloadHash};
+use crate::store::memo::{LARGEST_INPUT, Memo};
 
 /// Version of the templates and of all other code that turns an input into the bytes of a chart.
 ///

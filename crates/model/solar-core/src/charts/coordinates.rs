@@ -4,8 +4,9 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::hostname::Hostname;
-use crate::{host, layout};
+use crate::access::host;
+use crate::access::hostname::Hostname;
+use crate::charts::layout;
 
 /// Host, repository and tag of a chart. They are stored separately, so that no joined address has to be parsed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -12,9 +12,9 @@ use std::borrow::Cow;
 
 use solar_api::RepositoryLayout;
 
-use crate::fit::fit;
-use crate::hash::{ContentHash, hash8, is_hash8};
-use crate::object::ObjectName;
+use crate::naming::fit::fit;
+use crate::naming::hash::{ContentHash, hash8, is_hash8};
+use crate::naming::object::ObjectName;
 
 /// The longest repository path.
 const MAX_REPOSITORY: usize = 255;

@@ -2,7 +2,7 @@
 
 use oci_names::{check_repository, check_tag};
 
-use crate::host;
+use crate::access::host;
 
 /// Returns why no registry can hold `tag` of `repository` on the normalised `host`, or `None` if one can.
 pub fn impossible(host: &str, repository: &str, tag: &str) -> Option<String> {

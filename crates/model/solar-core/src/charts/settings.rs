@@ -4,10 +4,11 @@ use jiff::SignedDuration;
 use serde_json::Value;
 use solar_api::{HelmPatch, HelmSettings, ObjectSelector, ReleaseSpec, WorkloadSettings};
 
-use crate::hash::PayloadHash;
-use crate::identity::{BOOTSTRAP, Workload};
-use crate::object::is_domain_name;
-use crate::{duration, labels, selector};
+use crate::naming::hash::PayloadHash;
+use crate::naming::identity::{BOOTSTRAP, Workload};
+use crate::naming::object::is_domain_name;
+use crate::naming::{labels, selector};
+use crate::time::duration;
 
 /// The longest timeout. A worker of helm-controller is busy meanwhile.
 const MAX_TIMEOUT: SignedDuration = SignedDuration::from_hours(24);

@@ -7,11 +7,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
 use solar_api::{BootstrapRelease, JsonObject, ReleaseSpec, TargetValues, ValueFromTarget};
 
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
-use crate::payload::{Excess, Field};
-use crate::selector;
-use crate::target::CachedTarget;
+use crate::charts::payload::{Excess, Field};
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
+use crate::naming::selector;
+use crate::targets::CachedTarget;
 
 /// The most bytes of the values and overrides of a Release with `valuesFromTarget`. Values that do not fit into a
 /// ConfigMap are written into the HelmRelease, where they would win against the Target's values.

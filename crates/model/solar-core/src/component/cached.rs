@@ -3,13 +3,13 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
+use crate::access::hostname::Hostname;
 use crate::discovery;
-use crate::hostname::Hostname;
-use crate::interner::Interner;
-use crate::object::{ControllerRef, Meta, ObjectName};
+use crate::naming::object::{ControllerRef, Meta, ObjectName};
 use crate::package_revision::package_name;
-use crate::packed::Packed;
-use crate::table::{CachedObject, IndexKey};
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// A Component.
 #[derive(Clone, Debug, PartialEq)]

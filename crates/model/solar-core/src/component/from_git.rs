@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use solar_api::names::REVISION_NUMBER_ANNOTATION;
 
 use super::package::{number, published};
-use crate::cache::Cache;
 use crate::discovery::Origin;
-use crate::object::{ObjectName, annotation};
-use crate::table::IndexKey;
+use crate::naming::object::{ObjectName, annotation};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 const REMEDY: &str =
     "delete the PackageRevision, and apply it again together with its PackageRevisionResources";

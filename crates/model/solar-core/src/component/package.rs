@@ -13,18 +13,19 @@ use solar_api::conditions::discovered::{
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::CachedComponent;
-use crate::actor::ActorKind;
-use crate::cache::Cache;
+use crate::charts::coordinates::Coordinates;
+use crate::charts::layout;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::Wanted;
-use crate::coordinates::Coordinates;
 use crate::discovery::Origin;
-use crate::object::{Meta, ObjectName};
-use crate::protection::Protected;
+use crate::naming::names;
+use crate::naming::object::{Meta, ObjectName};
 use crate::registry::{CachedRegistry, serving};
-use crate::table::IndexKey;
-use crate::triggers::{Affected, add};
-use crate::{layout, names};
+use crate::relations::protection::Protected;
+use crate::reporting::condition::Wanted;
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, add};
 
 /// The actors that make the charts of packages, one for each Component.
 pub const PACKAGE_CHARTS: ActorKind = ActorKind("PackageCharts");

@@ -1,13 +1,13 @@
 //! The actors that a change of a Component affects.
 
-use crate::cache::Cache;
 use crate::component::CachedComponent;
 use crate::component::package::PACKAGE_CHARTS;
 use crate::component_version::COMPONENT_VERSION;
 use crate::discovery::COMPONENT_DISCOVERY;
-use crate::protection::COMPONENT_PROTECTION;
-use crate::table::IndexKey;
-use crate::triggers::{Affected, Triggers, add, has_changed};
+use crate::relations::protection::COMPONENT_PROTECTION;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed};
 
 impl Triggers for CachedComponent {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {

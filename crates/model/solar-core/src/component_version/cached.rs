@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
-use crate::actor::ActorKind;
+use crate::access::hostname::{self, Hostname};
 use crate::discovery::{self, ARCHIVE_HOST_ANNOTATION, Change, Origin};
-use crate::hash::{PayloadHash, hash8};
-use crate::hostname::{self, Hostname};
-use crate::identity;
-use crate::interner::Interner;
-use crate::object::{Meta, ObjectName, annotation};
-use crate::packed::Packed;
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::hash::{PayloadHash, hash8};
+use crate::naming::identity;
+use crate::naming::object::{Meta, ObjectName, annotation};
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actors of ComponentVersions.
 pub const COMPONENT_VERSION: ActorKind = ActorKind("ComponentVersion");
@@ -74,9 +74,10 @@ pub struct ChartCopy {
 
 impl ChartCopy {
     fn of(chart: &api::ResourceAccess, namespace: &str) -> Option<Self> {
-        let (_, repository) = crate::host::split_repository(&chart.repository);
+        let (_, repository) = crate::access::host::split_repository(&chart.repository);
         let digest = chart.tag.strip_prefix('@')?.parse().ok()?;
-        (crate::layout::component_namespace(&repository)? == namespace).then_some(Self { repository, digest })
+        (crate::charts::layout::component_namespace(&repository)? == namespace)
+            .then_some(Self { repository, digest })
     }
 }
 
@@ -127,7 +128,8 @@ impl From<&api::ComponentVersionSpec> for DescriptorLocation {
         let digest = filled(spec.digest.as_deref());
         let chart = spec.resources.get(&spec.entrypoint.resource_name);
         let chart = chart.filter(|chart| digest.is_some() && chart.tag.strip_prefix('@') == digest);
-        let (host, chart) = chart.map(|chart| crate::host::split_repository(&chart.repository)).unzip();
+        let (host, chart) =
+            chart.map(|chart| crate::access::host::split_repository(&chart.repository)).unzip();
         Self {
             chart: chart.map(Into::into),
             registry: host.as_deref().or(filled(spec.registry.as_deref())).map(Hostname::parse),
@@ -205,7 +207,7 @@ impl CachedComponentVersion {
             (&self.meta.name, self.copy.as_ref().filter(|_| self.descriptor.component_name.is_none())?);
         let tag = crate::discovery::helm_copy_tag(&copy.digest);
         let host = &self.descriptor.registry.as_ref()?.host;
-        Some(name.sibling(crate::names::artifact(&name.namespace, host, &copy.repository, &tag)))
+        Some(name.sibling(crate::naming::names::artifact(&name.namespace, host, &copy.repository, &tag)))
     }
 }
 

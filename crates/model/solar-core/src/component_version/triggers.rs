@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use crate::cache::Cache;
 use crate::component::package::{self, PACKAGE_CHARTS};
 use crate::component_version::{COMPONENT_VERSION, CachedComponentVersion};
 use crate::discovery::Origin;
-use crate::protection::{COMPONENT_VERSION_PROTECTION, Protected};
 use crate::registry::REGISTRY;
+use crate::relations::protection::{COMPONENT_VERSION_PROTECTION, Protected};
 use crate::release::RELEASE;
 use crate::release::triggers::targets_of_release;
 use crate::render_artifact::RENDER_ARTIFACT;
-use crate::table::IndexKey;
-use crate::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
 
 impl Triggers for CachedComponentVersion {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use solar_api::StatusCause;
 use solar_api::conditions::registry_resolved;
 
-use crate::cache::Cache;
-use crate::object::ObjectName;
-use crate::quota;
+use crate::naming::object::ObjectName;
+use crate::reporting::quota;
+use crate::store::cache::Cache;
 
 /// The kind and name of an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

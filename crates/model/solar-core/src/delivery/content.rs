@@ -6,15 +6,15 @@ use std::sync::{Arc, LazyLock};
 use serde_json::{Value, json};
 use solar_api::{Entrypoint, ReleaseSpec, WorkloadSettings};
 
+use crate::charts::payload::{Excess, Field};
+use crate::charts::settings::Settings;
+use crate::charts::values::PerCluster;
 use crate::component_version::CachedComponentVersion;
-use crate::footprint;
-use crate::hash::PayloadHash;
-use crate::memo::Memo;
-use crate::object::ObjectName;
-use crate::payload::{Excess, Field};
-use crate::settings::Settings;
-use crate::table::IndexKey;
-use crate::values::PerCluster;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
+use crate::store::footprint;
+use crate::store::memo::Memo;
+use crate::store::table::IndexKey;
 
 /// The fields of a Release that a ReleaseRevision stores.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,7 +23,7 @@ pub struct Content {
     pub component_version: ObjectName,
     /// Whether the Release has `spec.chart`, which changes the defaults of its names.
     pub has_chart: bool,
-    /// The [address](crate::hostname::address) in `spec.chart.url`, if that is a Helm repository.
+    /// The [address](crate::access::hostname::address) in `spec.chart.url`, if that is a Helm repository.
     pub helm_repository: Option<Box<str>>,
     /// Namespace on the target cluster; empty if none is specified.
     pub target_namespace: Box<str>,
@@ -104,7 +104,7 @@ impl Content {
             component_version: ObjectName::referred(component_version_ref, namespace),
             has_chart: chart.is_some(),
             helm_repository: (chart.as_ref().filter(|it| !it.url.starts_with("oci://")))
-                .map(|it| crate::hostname::address(&it.url).into()),
+                .map(|it| crate::access::hostname::address(&it.url).into()),
             target_namespace: target_namespace.as_deref().unwrap_or_default().into(),
             values: PayloadHash::of_object(values.as_ref()),
             excess: Excess::of(Field::Values, values.as_ref()),

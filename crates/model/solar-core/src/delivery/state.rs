@@ -5,8 +5,8 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use solar_api::{ChartState, Gate, WithdrawnVersion};
 
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 use crate::target_report::{Chart, Contents, Health, Observation, Restarts, Silence, TroubleKind};
 
 /// One Release on one Target.

@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use solar_api::{HelmRepository, RolloutStatus};
 
-use crate::cache::Cache;
+use crate::charts::layout;
 use crate::component_version::CachedComponentVersion;
-use crate::layout;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::rollout;
-use crate::table::IndexKey;
-use crate::triggers::{Affected, add};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, add};
 
 /// Returns the Registry in `copyTo`, or else the only one with credentials beside `source`. If several have
 /// credentials, returns the only Registry that Targets use.

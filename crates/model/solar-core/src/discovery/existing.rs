@@ -9,12 +9,12 @@ use solar_api::conditions::tag_moved;
 use solar_api::names::{COMPONENT_LABEL, DIGEST_LABEL, PACKAGE_CHART_ANNOTATION};
 
 use super::scope::{Scope, Source};
-use crate::cache::Cache;
 use crate::component::CachedComponent;
 use crate::component_version::CachedComponentVersion;
 use crate::component_version::availability::{split, subject};
-use crate::condition;
-use crate::table::IndexKey;
+use crate::reporting::condition;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// The digits of a digest that fit into a label.
 const LABEL_DIGITS: usize = 63;
@@ -33,7 +33,7 @@ pub enum Origin {
 impl Origin {
     /// Returns what the metadata says.
     pub fn of(meta: &ObjectMeta) -> Self {
-        if let Some(tag) = crate::object::annotation(meta, PACKAGE_CHART_ANNOTATION) {
+        if let Some(tag) = crate::naming::object::annotation(meta, PACKAGE_CHART_ANNOTATION) {
             return Self::Package(tag);
         }
         let labels = meta.labels.as_ref().filter(|labels| labels.contains_key(COMPONENT_LABEL));

@@ -9,12 +9,12 @@ use serde_json::Value;
 use super::existing::location_key;
 use super::scope::Scope;
 use super::{COMPONENT_DISCOVERY, REGISTRY_DISCOVERY};
-use crate::actor::ActorKey;
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::component_version::availability::subject;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::registry::serving;
+use crate::store::actor::ActorKey;
+use crate::store::cache::Cache;
 
 /// The most hints that wait for one actor.
 pub(super) const MAX_WAITING: usize = 1_000;
@@ -88,7 +88,7 @@ pub fn receivers(cache: &Cache, name: &ObjectName, hint: &Hint) -> Vec<ActorKey>
         scope.and_then(Result::ok).is_some_and(|scope| hint.repository().is_none_or(|it| scope.has(it)))
     };
     let key = hint.repository().map_or_else(
-        || crate::table::IndexKey::host(&name.namespace, host),
+        || crate::store::table::IndexKey::host(&name.namespace, host),
         |it| location_key(&name.namespace, host, it),
     );
     let charts = cache.components.by(&key).filter(|component| cares(Scope::of_component(cache, component)));

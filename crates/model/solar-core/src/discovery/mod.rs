@@ -37,7 +37,7 @@ pub use scan::{Done, Job, Outcome, Scan, Skip, SkipReason};
 pub use scope::{Location, Owner, Scope, Settings, Source, State};
 pub use status::{PROBLEM_EVENT, status};
 
-use crate::actor::ActorKind;
+use crate::store::actor::ActorKind;
 
 /// The beginning of the tags of charts that were local blobs. Their digest follows. They are never deleted.
 pub const COPY_TAG_PREFIX: &str = "content-";

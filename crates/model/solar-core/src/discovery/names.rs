@@ -1,6 +1,6 @@
 //! The names of discovered objects. Each has SolAr's name, and a second one with a hash for when that is taken.
 
-use crate::hash::hash8;
+use crate::naming::hash::hash8;
 
 /// Returns `text` as a DNS label of at most `limit` characters.
 pub fn sanitize(text: &str, limit: usize) -> String {

@@ -1,7 +1,7 @@
 //! The tags that a scan passes over without reading them.
 
-use crate::condition::fit_text;
-use crate::escape;
+use crate::reporting::condition::fit_text;
+use crate::reporting::escape;
 
 /// The tags of each sort that a message names.
 const MAX_NAMED: usize = 5;

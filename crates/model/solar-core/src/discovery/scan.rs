@@ -8,9 +8,10 @@ use fair_queue::UniqueQueue;
 use super::hints::{Hint, Hints, MAX_WAITING};
 use super::passed::Passed;
 use super::scope::Scope;
-use crate::condition::fit_text;
-use crate::moment::Moment;
-use crate::{escape, retry};
+use crate::reporting::condition::fit_text;
+use crate::reporting::escape;
+use crate::time::moment::Moment;
+use crate::time::retry;
 
 /// The most tags of one scope, and the most repositories.
 pub(super) const MAX_VERSIONS: usize = 10_000;

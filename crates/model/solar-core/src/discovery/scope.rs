@@ -11,14 +11,14 @@ use solar_api::names::{RECONCILE_ANNOTATION, WEBHOOK_HINTS_ANNOTATION};
 
 use super::passed::{Passed, Sample};
 use super::range::{self, Range};
-use crate::cache::Cache;
+use crate::access::hostname::is_within;
 use crate::component::CachedComponent;
 use crate::component_version::availability::{DESCRIPTORS, split};
-use crate::condition::Wanted;
-use crate::hostname::is_within;
-use crate::object::{Meta, ObjectName, annotation};
+use crate::naming::object::{Meta, ObjectName, annotation};
 use crate::registry::{CachedRegistry, serving};
-use crate::table::IndexKey;
+use crate::reporting::condition::Wanted;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// How often the tags of a chart are listed if its Registry has no `scanInterval`.
 const CHART_INTERVAL: Duration = Duration::from_mins(10);
@@ -43,7 +43,7 @@ impl Settings {
             let is_number = |it: char| it.is_ascii_digit() || it == '.';
             let units = text.split(is_number).filter(|unit| !unit.is_empty());
             let parts = text.split(|it| !is_number(it)).filter(|it| !it.is_empty()).zip(units);
-            let parts = parts.map(|(number, unit)| crate::duration::parse(&format!("{number}{unit}")));
+            let parts = parts.map(|(number, unit)| crate::time::duration::parse(&format!("{number}{unit}")));
             parts
                 .fold(Duration::ZERO, |sum, part| sum.saturating_add(part.unwrap_or_default().unsigned_abs()))
         });
@@ -223,7 +223,7 @@ impl Scope {
             component.registry.validate().map_err(|why| invalid("spec.registry", why))?;
             let (host, index) = (&component.registry.host, component.helm_repository.clone());
             let repository = if let Some(index) = &index {
-                let (named, path) = crate::host::split_repository(&index.url);
+                let (named, path) = crate::access::host::split_repository(&index.url);
                 if named != **host {
                     return Err(invalid("spec.helmRepository.url", "its host is not spec.registry"));
                 }

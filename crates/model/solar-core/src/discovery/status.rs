@@ -12,7 +12,7 @@ use solar_api::{DiscoveryStatus, SkippedVersion};
 use super::passed::Sample;
 use super::scan::{MAX_VERSIONS, Outcome, Results, Scan};
 use super::scope::{Owner, Scope};
-use crate::condition::{self, Wanted};
+use crate::reporting::condition::{self, Wanted};
 
 /// The event when `Discovered` becomes False.
 pub const PROBLEM_EVENT: &str = "DiscoveryFailed";

@@ -1,6 +1,6 @@
 //! Shortens names that exceed a limit.
 
-use crate::hash::hash8;
+use crate::naming::hash::hash8;
 
 /// Length of the suffix: `-` and a hash.
 const SUFFIX: usize = 9;

@@ -7,8 +7,9 @@ use std::fmt;
 
 use solar_api as api;
 
-use crate::hash::{hash8, sha256_hex};
-use crate::{host, layout};
+use crate::access::host;
+use crate::charts::layout;
+use crate::naming::hash::{hash8, sha256_hex};
 
 /// The Helm release of the bootstrap chart. The names of all HelmReleases begin with it.
 pub const BOOTSTRAP: &str = "bootstrap";

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::object::is_domain_name;
+use crate::naming::object::is_domain_name;
 
 /// The longest name in the key of a label, without its prefix.
 const MAX_NAME: usize = 63;

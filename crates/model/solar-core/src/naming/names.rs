@@ -1,9 +1,9 @@
 //! Names of the objects that this controller creates. They are contracts: a change would orphan existing objects.
 
-use crate::coordinates::Coordinates;
-use crate::fit::fit;
-use crate::hash::{hash8, is_hash8};
-use crate::object::ObjectName;
+use crate::charts::coordinates::Coordinates;
+use crate::naming::fit::fit;
+use crate::naming::hash::{hash8, is_hash8};
+use crate::naming::object::ObjectName;
 
 /// The longest name of an object.
 const MAX_NAME: usize = 253;

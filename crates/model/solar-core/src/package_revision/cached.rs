@@ -5,11 +5,11 @@ use solar_api as api;
 
 use super::content::ContentMeta;
 use super::{manifest, source};
-use crate::actor::ActorKind;
-use crate::condition;
-use crate::interner::Interner;
-use crate::object::{Meta, ObjectName};
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::{Meta, ObjectName};
+use crate::reporting::condition;
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actor of a PackageRevision.
 pub const PACKAGE_REVISION: ActorKind = ActorKind("PackageRevision");

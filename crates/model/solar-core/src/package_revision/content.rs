@@ -11,8 +11,8 @@ use solar_api::{
     PackageRevision, PackageRevisionResources, PackageRevisionResourcesSpec, PackageRevisionSpec,
 };
 
-use crate::condition::fit_text;
-use crate::hash::PayloadHash;
+use crate::naming::hash::PayloadHash;
+use crate::reporting::condition::fit_text;
 
 /// The beginning of the `apiVersion` of PackageRevisions.
 const PORCH: &str = "porch.kpt.dev/";

@@ -9,8 +9,8 @@ use solar_api::{PackageRevision, PackageRevisionResources};
 use super::content::{ContentMeta, content_hash};
 use super::manifest::{self, is_from_helm};
 use super::pinned;
-use crate::hash::hash8;
-use crate::object::annotation;
+use crate::naming::hash::hash8;
+use crate::naming::object::annotation;
 
 /// Returns whether Helm has installed the revision or its files. It may take over existing files without writing anything to them.
 pub(super) fn manages(revision: &PackageRevision, content: &PackageRevisionResources) -> bool {

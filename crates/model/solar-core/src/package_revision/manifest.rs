@@ -10,8 +10,8 @@ use solar_api::{PackageRevision, PackageRevisionResources};
 
 use super::content::ContentMeta;
 use super::helm;
-use crate::object::annotation;
-use crate::{condition, escape};
+use crate::naming::object::annotation;
+use crate::reporting::{condition, escape};
 
 /// The annotation that Helm puts on each object of a release.
 pub(super) const HELM_RELEASE_ANNOTATION: &str = "meta.helm.sh/release-name";

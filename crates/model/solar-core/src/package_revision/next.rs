@@ -8,7 +8,7 @@ use super::cached::package_key;
 use super::content::{ContentMeta, NUMBERED_BEFORE, Owners, RequestedContent};
 use super::pinned;
 use super::status::PackageProgress;
-use crate::condition::{self, Status};
+use crate::reporting::condition::{self, Status};
 
 /// The observed state of a PackageRevision.
 #[derive(Clone, Copy, Debug)]

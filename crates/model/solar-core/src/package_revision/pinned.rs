@@ -9,8 +9,8 @@ use solar_api::names::{PACKAGE_RENDER_REQUEST_ANNOTATION, REVISION_NUMBER_ANNOTA
 use solar_api::{Lifecycle, PackageRevision};
 
 use super::manifest::{self, is_applied};
-use crate::condition;
-use crate::object::annotation;
+use crate::naming::object::annotation;
+use crate::reporting::condition;
 
 /// How long the controller waits for a revision's files before it publishes its current files. GitOps tools apply a
 /// PackageRevision just before its PackageRevisionResources, and published files cannot be replaced.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::pinned::FILES_MAY_FOLLOW;
-use crate::moment::Moment;
+use crate::time::moment::Moment;
 
 /// The revisions that wait for their number, each with the time at which it began to wait.
 ///

@@ -7,8 +7,8 @@ use solar_api::conditions::package_revision::{
 use solar_api::{Lifecycle, PackageRevisionStatus};
 
 use super::source::SourceError;
-use crate::condition::{self, Wanted};
-use crate::summary::Summary;
+use crate::reporting::condition::{self, Wanted};
+use crate::reporting::summary::Summary;
 
 /// The progress of a PackageRevision. The texts are causes, written for users.
 #[derive(Clone, Debug, PartialEq, Eq)]

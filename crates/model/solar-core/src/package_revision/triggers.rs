@@ -6,12 +6,12 @@ use solar_api::names::LATEST_REVISION_LABEL;
 use super::cached::{CachedPackageContent, CachedPackageRevision, PACKAGE, PACKAGE_REVISION};
 use super::revisions::Sibling;
 use super::{pinned, source};
-use crate::actor::{ActorKey, ActorKind};
-use crate::cache::Cache;
 use crate::component::package::PACKAGE_CHARTS;
-use crate::object::ObjectName;
-use crate::table::IndexKey;
-use crate::triggers::{Affected, Triggers, add, existence_changed, has_changed};
+use crate::naming::object::ObjectName;
+use crate::store::actor::{ActorKey, ActorKind};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, existence_changed, has_changed};
 
 impl Triggers for CachedPackageRevision {
     const STATUS_OWNER: Option<ActorKind> = Some(PACKAGE_REVISION);

@@ -3,8 +3,8 @@
 use solar_api::PackageRevision;
 
 use super::cached::CachedPackageRevision;
-use crate::cache::Cache;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Returns why `revision` must not be rendered or published: one of its `siblings` in the package has a better claim to
 /// `spec.workspaceName`.

@@ -3,7 +3,7 @@
 use kube::core::ObjectMeta;
 use solar_api::{LocalReference, ObjectReference, Profile, ReleaseBinding, ReleaseBindingSpec};
 
-use crate::object::{Meta, ObjectName, controlled_by};
+use crate::naming::object::{Meta, ObjectName, controlled_by};
 
 /// Returns the ReleaseBinding that `profile` creates for `target`.
 pub fn binding(profile: &Meta, name: String, target: &ObjectName, release: &ObjectName) -> ReleaseBinding {

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use solar_api as api;
 
-use crate::actor::ActorKind;
-use crate::interner::Interner;
-use crate::object::{Meta, ObjectName};
-use crate::packed::Packed;
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::{Meta, ObjectName};
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actors of Profiles.
 pub const PROFILE: ActorKind = ActorKind("Profile");

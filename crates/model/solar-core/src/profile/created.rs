@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::BindingStep;
-use crate::moment::Moment;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::time::moment::Moment;
 
 /// When to check that the watch shows a written binding. After a restore of the API server, it never does.
 pub const CHECK_AGAIN: Duration = Duration::from_secs(10);
@@ -40,7 +40,7 @@ mod tests {
     use kube::api::ObjectMeta;
 
     use super::*;
-    use crate::object::Meta;
+    use crate::naming::object::Meta;
 
     #[test]
     fn a_missing_binding_is_created_again_unless_the_watch_has_yet_to_show_it() {

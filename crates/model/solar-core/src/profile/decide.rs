@@ -8,16 +8,15 @@ use std::sync::Arc;
 use solar_api::conditions::profile_ready as reason;
 use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 
-use crate::cache::Cache;
-use crate::condition;
-use crate::grant;
-use crate::names;
-use crate::object::{Meta, ObjectName};
+use crate::naming::object::{Meta, ObjectName};
+use crate::naming::{names, selector};
 use crate::profile::CachedProfile;
+use crate::relations::grant;
 use crate::release_binding::CachedReleaseBinding;
-use crate::selector;
-use crate::table::IndexKey;
-use crate::target::CachedTarget;
+use crate::reporting::condition;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::CachedTarget;
 
 /// A change of one ReleaseBinding.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,14 +10,14 @@ use solar_api::names::RELEASE_REF_FINALIZER;
 
 use super::cached::CachedProfile;
 use super::decide::{Bound, bind, has_counted, scope, selects, unbinds};
-use crate::cache::Cache;
-use crate::condition::{self, Wanted};
 use crate::delivery::cause::Cause;
-use crate::object::ObjectName;
-use crate::selector;
-use crate::summary::Summary;
-use crate::table::IndexKey;
-use crate::target::CachedTarget;
+use crate::naming::object::ObjectName;
+use crate::naming::selector;
+use crate::reporting::condition::{self, Wanted};
+use crate::reporting::summary::Summary;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::CachedTarget;
 
 /// The ReleaseBindings of a Profile that the API server refuses.
 #[derive(Debug, Default)]

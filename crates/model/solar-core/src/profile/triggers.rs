@@ -3,13 +3,13 @@
 use solar_api::names::PROFILE_FINALIZER;
 
 use super::decide::has_counted;
-use crate::actor::ActorKind;
-use crate::cache::Cache;
 use crate::profile::{self, CachedProfile, PROFILE, PROFILE_BINDINGS};
-use crate::protection::Protected;
-use crate::table::IndexKey;
-use crate::target::{HoldReason, TARGET, wake_for_restore};
-use crate::triggers::{Affected, Triggers, add, finalizer_changed, has_changed, protect};
+use crate::relations::protection::Protected;
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, finalizer_changed, has_changed, protect};
+use crate::targets::{HoldReason, TARGET, wake_for_restore};
 
 impl Triggers for CachedProfile {
     const STATUS_OWNER: Option<ActorKind> = Some(PROFILE);

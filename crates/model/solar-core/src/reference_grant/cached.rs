@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use solar_api as api;
 
-use crate::object::Meta;
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::Meta;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// A ReferenceGrant.
 #[derive(Clone, Debug, PartialEq)]

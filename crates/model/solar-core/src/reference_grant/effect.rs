@@ -5,10 +5,10 @@ use std::sync::Arc;
 use solar_api::GROUP;
 
 use super::CachedGrant;
-use crate::cache::Cache;
-use crate::escape::word;
-use crate::grant;
-use crate::table::IndexKey;
+use crate::relations::grant;
+use crate::reporting::escape::word;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Each kind that a grant can open, with the kinds for which the controller looks for such a grant.
 const REFERENCES: [(&str, &[&str]); 3] = [

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use solar_api::{GrantCheck, GrantLimits, WorkloadSettings};
 
 use super::{CachedGrant, sources};
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
-use crate::identity::FLUX_NAMESPACE;
-use crate::object::{ObjectName, is_domain_name};
-use crate::resolver::is_dns_label;
-use crate::selector;
-use crate::table::IndexKey;
+use crate::naming::identity::FLUX_NAMESPACE;
+use crate::naming::object::{ObjectName, is_domain_name};
+use crate::naming::selector;
+use crate::relations::resolver::is_dns_label;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// The kind whose grant lets a Release onto a Target.
 const BINDING: &str = "ReleaseBinding";
@@ -345,7 +345,7 @@ mod tests {
             let mut target = api::Target::new("edge", api::TargetSpec::default());
             target.metadata.namespace = Some("fleet".to_owned());
             target.metadata.labels = Some([("ring".to_owned(), "prod".to_owned())].into());
-            cache.insert(crate::target::CachedTarget::from(&target));
+            cache.insert(crate::targets::CachedTarget::from(&target));
             let said = warnings(&cache).concat();
             assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{limits:?}: {said}");
         }

@@ -1,10 +1,10 @@
 //! `spec.limits.sources` of a ReferenceGrant: the addresses from which a team may take charts.
 
-use crate::cache::Cache;
+use crate::access::host;
+use crate::access::hostname::{address, host_of};
 use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
-use crate::host;
-use crate::hostname::{address, host_of};
+use crate::store::cache::Cache;
 
 /// Returns the address that a Release takes its chart from, without a scheme. For a Helm repository, that is not the copy which
 /// the clusters pull, because a copy can come from anywhere.

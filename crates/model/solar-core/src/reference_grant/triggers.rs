@@ -3,22 +3,22 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::cache::Cache;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::profile::PROFILE_BINDINGS;
 use crate::profile::triggers::waiting_profile;
-use crate::protection::Protected;
 use crate::reference_grant::CachedGrant;
 use crate::registry::REGISTRY;
 use crate::registry_binding::triggers::{binding_and_targets, selectors_of_grant};
+use crate::relations::protection::Protected;
 use crate::release::RELEASE;
 use crate::release::triggers::targets_of_release;
 use crate::release_binding::RELEASE_BINDING;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
-use crate::table::IndexKey;
-use crate::target::{TARGET, wake_for_restore};
-use crate::triggers::{Affected, Triggers, add};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add};
+use crate::targets::{TARGET, wake_for_restore};
 
 impl Triggers for CachedGrant {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {

@@ -8,17 +8,17 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use super::signing::SigningSecret;
-use crate::actor::ActorKind;
-use crate::cache::Cache;
-use crate::coordinates::Coordinates;
+use crate::access::hostname::{self, Hostname};
+use crate::access::pull_access::PullAccess;
+use crate::charts::coordinates::Coordinates;
+use crate::charts::layout;
 use crate::discovery;
-use crate::hostname::{self, Hostname};
-use crate::interner::Interner;
-use crate::layout;
-use crate::object::{Meta, ObjectName};
-use crate::packed::Packed;
-use crate::pull_access::PullAccess;
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::{Meta, ObjectName};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actors of Registries.
 pub const REGISTRY: ActorKind = ActorKind("Registry");

@@ -7,16 +7,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{registry_ready as reason, registry_resolved, summary};
 
 use super::cached::CachedRegistry;
-use crate::backoff::{self, FailedCheck};
-use crate::cache::Cache;
-use crate::condition::Wanted;
+use crate::charts::layout;
 use crate::delivery::cause::Cause;
-use crate::grant;
-use crate::layout;
-use crate::moment::Moment;
-use crate::retry;
-use crate::summary::Summary;
-use crate::table::IndexKey;
+use crate::relations::grant;
+use crate::reporting::condition::Wanted;
+use crate::reporting::summary::Summary;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::time::backoff::{self, FailedCheck};
+use crate::time::moment::Moment;
+use crate::time::retry;
 
 /// How often the Secret is read, because Secrets are not watched. A changed Secret causes a check at once.
 const SECRET_INTERVAL: Duration = Duration::from_mins(5);

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// How often the Secret is read.
 pub const SIGNING_SECRET_INTERVAL: Duration = Duration::from_secs(20);

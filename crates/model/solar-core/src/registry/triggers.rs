@@ -1,18 +1,18 @@
 //! The actors that a change of a Registry affects.
 
-use crate::actor::ActorKind;
-use crate::cache::Cache;
 use crate::component::package::PACKAGE_CHARTS;
 use crate::component_version::triggers::versions_on_host;
 use crate::discovery::{COMPONENT_DISCOVERY, REGISTRY_DISCOVERY, Settings};
-use crate::protection::REGISTRY_PROTECTION;
 use crate::registry::{CachedRegistry, REGISTRY};
 use crate::registry_binding::triggers::binding_and_targets;
+use crate::relations::protection::REGISTRY_PROTECTION;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
-use crate::table::IndexKey;
-use crate::target::TARGET;
-use crate::triggers::{Affected, Triggers, add, has_changed};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed};
+use crate::targets::TARGET;
 
 impl Triggers for CachedRegistry {
     const STATUS_OWNER: Option<ActorKind> = Some(REGISTRY);

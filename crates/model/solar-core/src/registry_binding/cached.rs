@@ -6,11 +6,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use super::targets::Targets;
-use crate::actor::ActorKind;
-use crate::interner::Interner;
-use crate::object::{Meta, ObjectName};
-use crate::packed::Packed;
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::{Meta, ObjectName};
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actors of RegistryBindings.
 pub const REGISTRY_BINDING: ActorKind = ActorKind("RegistryBinding");

@@ -8,10 +8,10 @@ use solar_api::names::REGISTRY_REF_FINALIZER;
 
 use super::cached::CachedRegistryBinding;
 use super::targets::{Targets, reach, selected};
-use crate::binding::{absent, target};
-use crate::cache::Cache;
-use crate::condition::Wanted;
-use crate::grant;
+use crate::relations::grant;
+use crate::reporting::binding::{absent, target};
+use crate::reporting::condition::Wanted;
+use crate::store::cache::Cache;
 
 /// Returns the conditions of a RegistryBinding. `watched` are the watched namespaces; `None` means all.
 pub fn conditions(

@@ -7,11 +7,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_api as api;
 
 use super::cached::CachedRegistryBinding;
-use crate::cache::Cache;
-use crate::object::ObjectName;
-use crate::table::IndexKey;
-use crate::target::CachedTarget;
-use crate::{grant, selector};
+use crate::naming::object::ObjectName;
+use crate::naming::selector;
+use crate::relations::grant;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::CachedTarget;
 
 /// The Targets of a RegistryBinding.
 #[derive(Clone, Debug, PartialEq)]

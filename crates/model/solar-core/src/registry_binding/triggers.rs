@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use super::targets::{over, reach, selected};
-use crate::actor::ActorKind;
-use crate::cache::Cache;
-use crate::protection::Protected;
 use crate::registry_binding::{CachedRegistryBinding, REGISTRY_BINDING};
-use crate::table::IndexKey;
-use crate::target::{CachedTarget, TARGET};
-use crate::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::relations::protection::Protected;
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::targets::{CachedTarget, TARGET};
 
 impl Triggers for CachedRegistryBinding {
     const STATUS_OWNER: Option<ActorKind> = Some(REGISTRY_BINDING);

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::cache::Cache;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Returns whether objects of `from_kind` in `from_namespace` may refer to objects of `to_kind` in `to_namespace`.
 ///

@@ -9,13 +9,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::deletion_blocked;
 use solar_api::names;
 
-use crate::actor::ActorKind;
-use crate::cache::Cache;
-use crate::condition::{self, Wanted};
-use crate::moment::Moment;
-use crate::object::{Meta, ObjectName};
+use crate::naming::object::{Meta, ObjectName};
 use crate::reference_grant::CachedGrant;
-use crate::table::{AnyTable, CachedObject, IndexKey, Table};
+use crate::reporting::condition::{self, Wanted};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::{AnyTable, CachedObject, IndexKey, Table};
+use crate::time::moment::Moment;
 
 /// The actors that protect Registries.
 pub const REGISTRY_PROTECTION: ActorKind = ActorKind("RegistryProtection");

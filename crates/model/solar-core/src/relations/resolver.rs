@@ -6,9 +6,9 @@ use std::fmt;
 
 use solar_api::conditions::accepted;
 
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::naming::selector;
 use crate::release::CachedRelease;
-use crate::selector;
 
 /// The longest DNS label.
 const MAX_LABEL: usize = 63;

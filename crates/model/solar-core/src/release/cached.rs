@@ -8,17 +8,17 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
 
 use super::shorthand::Chart;
-use crate::actor::ActorKind;
 use crate::delivery::Content;
-use crate::fit::fit;
-use crate::hash::PayloadHash;
-use crate::interner::Interner;
-use crate::object::{Meta, ObjectName, annotation, creation_time};
-use crate::packed::Packed;
+use crate::naming::fit::fit;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::{Meta, ObjectName, annotation, creation_time};
 use crate::render_task::{InstalledRelease, overlooks_kinds};
 use crate::rollout::variants::Variants;
 use crate::rollout::{CachedRollout, has_rollout, is_decided};
-use crate::table::{CachedObject, IndexKey};
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actors of Releases.
 pub const RELEASE: ActorKind = ActorKind("Release");

@@ -5,8 +5,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{LastChange, ReleaseChanges};
 
 use super::CachedRelease;
-use crate::cache::Cache;
-use crate::hash::{PayloadHash, hash8};
+use crate::naming::hash::{PayloadHash, hash8};
+use crate::store::cache::Cache;
 
 /// What is known about a Release whose status records no changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,10 +5,10 @@ use std::time::Duration;
 use solar_api::TargetCounts;
 use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_DATE};
 
-use crate::cache::Cache;
-use crate::condition::Wanted;
-use crate::object::ObjectName;
-use crate::table::IndexKey;
+use crate::naming::object::ObjectName;
+use crate::reporting::condition::Wanted;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// How long the Targets may need after a start to send their deliveries. Until then, missing ones change no count.
 pub const WARM_UP: Duration = Duration::from_mins(2);

@@ -3,8 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{component_version_resolved as resolved, deliverable, installed};
 
-use crate::condition;
-use crate::event::NewEvent;
+use crate::reporting::condition;
+use crate::reporting::event::NewEvent;
 
 const INSTALL_FAILED_EVENT: &str = "InstallFailed";
 const HELD_EVENT: &str = "Held";
@@ -35,7 +35,7 @@ pub(super) fn of_troubles(old: &[Condition], new: &[Condition]) -> Vec<NewEvent>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::condition::Wanted;
+    use crate::reporting::condition::Wanted;
 
     #[test]
     fn only_the_beginning_of_a_trouble_is_an_event() {

@@ -7,12 +7,12 @@ use solar_api::conditions::following::{
 use super::lookup::Lookup;
 use super::shorthand::Chart;
 use super::{CachedRelease, versions};
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::Wanted;
 use crate::discovery::version;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::reporting::condition::Wanted;
 use crate::rollout::{self, blame};
+use crate::store::cache::Cache;
 
 /// What the condition depends on.
 struct Facts<'a> {

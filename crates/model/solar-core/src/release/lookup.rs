@@ -4,9 +4,9 @@ use solar_api::DiscoveryStatus;
 use solar_api::conditions::discovered;
 
 use super::shorthand::Chart;
-use crate::cache::Cache;
-use crate::condition;
 use crate::discovery;
+use crate::reporting::condition;
+use crate::store::cache::Cache;
 
 /// The result of the last lookup for the current fields of a chart.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,8 +8,9 @@ use solar_api::conditions::{component_version_resolved, installed, rolled_out, s
 use solar_api::{ReleaseStatus, RolloutPhase, RolloutStatus, Stall};
 
 use super::{CachedRelease, Resolved};
-use crate::cache::Cache;
-use crate::{condition, rollout};
+use crate::reporting::condition;
+use crate::rollout;
+use crate::store::cache::Cache;
 
 /// For how many seconds a milestone is news. The alerts use 10 minutes of them, which leaves room for different clocks.
 const NEWS_FOR: i64 = 900;

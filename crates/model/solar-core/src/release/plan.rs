@@ -9,12 +9,12 @@ use solar_api::{ReleaseStatus, RolloutPhase};
 use super::progress::{self, Answers, Question};
 use super::steps::{self, KeptCopies, ReleaseStep};
 use super::{CachedRelease, Resolved, as_requested, resolve, shorthand, status, versions};
-use crate::cache::Cache;
 use crate::delivery::Delivery;
-use crate::event::NewEvent;
-use crate::object::{Meta, ObjectName};
+use crate::naming::object::{Meta, ObjectName};
+use crate::reporting::event::NewEvent;
 use crate::rollout::{self, CachedRollout, Decision, Failures, Roster};
 use crate::rollout_check::{self, Cleanup};
+use crate::store::cache::Cache;
 
 /// How often the charts are checked that may still need the copy of an unused version.
 const CHECK_COPIES: Duration = Duration::from_mins(10);

@@ -12,12 +12,12 @@ use solar_api::{RolloutPhase, RolloutStatus};
 use super::plan::{Memory, Situation, TargetActors};
 use super::requested::name_owner;
 use super::{CachedRelease, Resolved};
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::{self, Wanted};
 use crate::discovery::Range;
 use crate::profile;
+use crate::reporting::condition::{self, Wanted};
 use crate::rollout::{self, CachedRollout, Decision, Failures, Handout, Running, Sample, Stages, blame};
+use crate::store::cache::Cache;
 
 /// What the actor must do before the rollout can be decided. The cache lacks the values that it takes.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,8 +8,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{RolloutPhase, RolloutStatus};
 
 use super::{CachedRelease, versions};
-use crate::cache::Cache;
 use crate::rollout::{self, CachedRollout, Roster, blame};
+use crate::store::cache::Cache;
 
 /// The seconds after which all bindings of a new Release have arrived, even in a rebuild.
 const ESTABLISHED_AFTER: i64 = 3_600;

@@ -6,10 +6,10 @@ use solar_api::conditions::component_version_resolved as reason;
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::CachedRelease;
-use crate::cache::Cache;
-use crate::condition::Wanted;
-use crate::grant;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::relations::grant;
+use crate::reporting::condition::Wanted;
+use crate::store::cache::Cache;
 
 /// The result of resolving a ComponentVersion.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,17 +7,18 @@ use solar_api::conditions::targets_bound::{PENDING, TYPE};
 use solar_api::{self as api, ChartSource};
 
 use super::{CachedRelease, RELEASE};
-use crate::cache::Cache;
+use crate::access::hostname;
+use crate::charts::layout;
 use crate::component::CachedComponent;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::{self, Wanted};
 use crate::discovery::names::sanitize;
-use crate::hash::{hash8, is_hash8};
-use crate::object::{ControllerRef, ObjectName};
+use crate::naming::hash::{hash8, is_hash8};
+use crate::naming::object::{ControllerRef, ObjectName};
 use crate::profile::CachedProfile;
-use crate::table::IndexKey;
-use crate::triggers::{Affected, add};
-use crate::{hostname, layout};
+use crate::reporting::condition::{self, Wanted};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, add};
 
 /// `spec.chart` of a Release.
 #[derive(Clone, Debug, PartialEq)]
@@ -90,7 +91,7 @@ impl Chart {
         crate::discovery::Range::parse(version).map_err(|why| format!("spec.chart.version: {why}"))?;
         let address = hostname::address(url);
         let (host, path) = address.split_once('/').unwrap_or((&address, ""));
-        crate::host::validate(host).map_err(|why| format!("spec.chart.url: {why}"))?;
+        crate::access::host::validate(host).map_err(|why| format!("spec.chart.url: {why}"))?;
         let (repository, helm_repository) = match (url.starts_with("oci://"), name) {
             (true, None) => {
                 oci_names::check_repository(path).map_err(|why| {

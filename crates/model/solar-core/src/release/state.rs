@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{STALLED, deliverable, installed, rolled_out, summary};
 
-use crate::condition;
+use crate::reporting::condition;
 
 /// What a Release needs from its team.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,8 +64,8 @@ mod tests {
 
     use super::ReleaseState::{Failing, Held, Progressing, Ready, Stalled, WaitsForPerson, Withdrawn};
     use super::*;
-    use crate::condition::Wanted;
-    use crate::summary::Summary;
+    use crate::reporting::condition::Wanted;
+    use crate::reporting::summary::Summary;
 
     #[test]
     fn the_most_urgent_need_is_the_state() {

@@ -8,14 +8,13 @@ use solar_api::{ChartStatus, ReleaseStatus};
 
 use super::resolve::{self, Resolved};
 use super::{Milestone, changes, counts, following, held, lookup, milestones, shorthand};
-use crate::cache::Cache;
-use crate::condition::{self, Wanted};
+use crate::relations::share::Share;
 use crate::release::CachedRelease;
-use crate::rollout::Decision;
-use crate::rollout::Roster;
+use crate::reporting::condition::{self, Wanted};
+use crate::reporting::summary::{DONE, Summary};
+use crate::rollout::{Decision, Roster};
 use crate::rollout_check;
-use crate::share::Share;
-use crate::summary::{DONE, Summary};
+use crate::store::cache::Cache;
 
 /// Returns the new status, or `None` if it has not changed. Without a `roster`, what it says about Targets stays,
 /// and likewise without a decision about its `rollout`.

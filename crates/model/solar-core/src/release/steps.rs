@@ -7,11 +7,11 @@ use jiff::Timestamp;
 use solar_api as api;
 
 use super::{CachedRelease, Resolved, shorthand, versions};
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::discovery::Origin;
-use crate::object::{Meta, ObjectName};
-use crate::table::IndexKey;
+use crate::naming::object::{Meta, ObjectName};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 use crate::{rollout, rollout_check};
 
 /// A write of the actor of a Release. What it creates belongs to the Release.

@@ -2,20 +2,22 @@
 
 use solar_api::names::RELEASE_REF_FINALIZER;
 
-use crate::actor::ActorKind;
-use crate::cache::Cache;
 use crate::component::package;
 use crate::discovery::COMPONENT_DISCOVERY;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::profile::PROFILE;
 use crate::profile::triggers::targets_of_profile;
-use crate::protection::{Protected, RELEASE_PROTECTION};
+use crate::relations::protection::{Protected, RELEASE_PROTECTION};
 use crate::release::{CachedRelease, RELEASE};
 use crate::release_binding::RELEASE_BINDING;
 use crate::rollout::{open_revision, wake_passed};
-use crate::table::IndexKey;
-use crate::target::{HoldReason, TARGET, wake_for_restore};
-use crate::triggers::{Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{
+    Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect,
+};
+use crate::targets::{HoldReason, TARGET, wake_for_restore};
 
 impl Triggers for CachedRelease {
     const STATUS_OWNER: Option<ActorKind> = Some(RELEASE);

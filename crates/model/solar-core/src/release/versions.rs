@@ -10,13 +10,13 @@ use super::CachedRelease;
 use super::choice::{self, Candidate, Demand, Reputation};
 use super::lookup::{self, Lookup};
 use super::shorthand::{self, Chart};
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::Wanted;
 use crate::discovery::{self, Range};
-use crate::protection::Protected;
+use crate::relations::protection::Protected;
+use crate::reporting::condition::Wanted;
 use crate::rollout::{self, Action, CachedRevision, Request, blame};
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Why `spec.chart` has no version.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,12 +6,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 use solar_api::conditions::{accepted, target_resolved};
 
-use crate::actor::ActorKind;
-use crate::condition::{self, Status};
-use crate::interner::Interner;
-use crate::object::{ControllerRef, Meta, ObjectName, creation_time};
-use crate::packed::Packed;
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::{ControllerRef, Meta, ObjectName, creation_time};
+use crate::reporting::condition::{self, Status};
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actors of ReleaseBindings.
 pub const RELEASE_BINDING: ActorKind = ActorKind("ReleaseBinding");

@@ -6,9 +6,9 @@ use solar_api::conditions::{accepted, release_resolved};
 use solar_api::names::RELEASE_REF_FINALIZER;
 
 use super::cached::CachedReleaseBinding;
-use crate::binding::{absent, target};
-use crate::cache::Cache;
-use crate::condition::{Status, Wanted};
+use crate::reporting::binding::{absent, target};
+use crate::reporting::condition::{Status, Wanted};
+use crate::store::cache::Cache;
 
 /// Returns the conditions of a ReleaseBinding. `watched` are the watched namespaces; `None` means all.
 ///

@@ -1,15 +1,15 @@
 //! The actors that a change of a ReleaseBinding affects.
 
-use crate::actor::ActorKind;
-use crate::cache::Cache;
-use crate::grant;
 use crate::profile::{self, PROFILE, PROFILE_BINDINGS};
-use crate::protection::Protected;
+use crate::relations::grant;
+use crate::relations::protection::Protected;
 use crate::release::RELEASE;
 use crate::release_binding::{CachedReleaseBinding, RELEASE_BINDING};
-use crate::table::IndexKey;
-use crate::target::{HoldReason, TARGET, wake_for_restore};
-use crate::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::targets::{HoldReason, TARGET, wake_for_restore};
 
 /// A Release for so few Targets is no part of a large delivery. The first Targets of one pass for that, too.
 const FEW_TARGETS: usize = 3;

@@ -7,16 +7,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 use solar_api::conditions::{render_task, summary};
 
-use crate::actor::ActorKind;
-use crate::condition::{self, Wanted};
-use crate::coordinates::Coordinates;
+use crate::charts::coordinates::Coordinates;
+use crate::charts::layout;
 use crate::discovery::{COPY_TAG_PREFIX, Location};
-use crate::interner::Interner;
-use crate::layout;
-use crate::object::{Meta, ObjectName, creation_time};
-use crate::packed::Packed;
-use crate::summary::Summary;
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::{Meta, ObjectName, creation_time};
+use crate::reporting::condition::{self, Wanted};
+use crate::reporting::summary::Summary;
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The message of `Ready` for a chart that was pushed.
 pub(crate) const PULLABLE: &str = "The chart can be pulled";

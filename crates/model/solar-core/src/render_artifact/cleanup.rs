@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::backoff::Backoff;
-use crate::moment::Moment;
-use crate::retry;
+use crate::time::backoff::Backoff;
+use crate::time::moment::Moment;
+use crate::time::retry;
 
 /// Why the last attempt to delete the tag failed. It decides the answer to a Target that wants to bind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

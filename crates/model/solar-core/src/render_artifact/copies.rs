@@ -2,12 +2,12 @@
 //! may be suspended, hold the workload, or be rolled back, and the repository may no longer have the version.
 
 use super::{CachedRenderArtifact, RENDER_ARTIFACT};
-use crate::cache::Cache;
-use crate::layout;
-use crate::object::ObjectName;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
 use crate::release::shorthand;
-use crate::table::IndexKey;
-use crate::triggers::{Affected, add};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, add};
 
 /// Returns the Release that `artifact` is a release chart of.
 fn release(artifact: &CachedRenderArtifact) -> Option<ObjectName> {

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use solar_api::conditions::oci_cleanup;
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
 
-use crate::cache::Cache;
-use crate::condition::{self, Wanted};
-use crate::layout;
+use crate::charts::layout;
 use crate::render_artifact::CachedRenderArtifact;
-use crate::table::IndexKey;
+use crate::reporting::condition::{self, Wanted};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Returns the artifacts of all versions of a bootstrap chart, each with its version. Other charts have none.
 pub(super) fn versions<'a>(

@@ -7,9 +7,9 @@ use super::cleanup::{Cleanup, CleanupProblem, Delay};
 use super::memory::{
     ArtifactMemory, BackgroundTask, Life, Reads, Start, TagCheck, Ticket, UNANSWERED_WRITE, Written,
 };
-use crate::backoff::FailedCheck;
-use crate::moment::Moment;
-use crate::retry;
+use crate::time::backoff::FailedCheck;
+use crate::time::moment::Moment;
+use crate::time::retry;
 
 /// The shortest time between two checks for clusters that cannot fetch a chart. Thousands may share it.
 const BETWEEN_DOUBTS: Duration = Duration::from_mins(1);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::moment::Moment;
+use crate::time::moment::Moment;
 
 /// How long an earlier hostname must be silent.
 const CLOSED_AFTER: Duration = Duration::from_hours(1);

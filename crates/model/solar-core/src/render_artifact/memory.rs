@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cleanup::{Attempts, Cleanup};
-use crate::backoff::FailedCheck;
-use crate::moment::Moment;
-use crate::object::ObjectName;
-use crate::pending::PendingWrite;
+use crate::naming::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::CachedRenderBinding;
+use crate::store::pending::PendingWrite;
+use crate::time::backoff::FailedCheck;
+use crate::time::moment::Moment;
 
 /// How long a registry write without a response may still take effect. It exceeds the timeout of a push and the delay
 /// that a proxy may cause. For a deletion, it begins when the controller stops waiting for the response.

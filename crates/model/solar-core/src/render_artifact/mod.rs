@@ -1,7 +1,7 @@
 //! RenderArtifacts count the references to a chart's tag, and delete the tag when it has none.
 //!
 //! One actor writes the artifact and its bindings. It decides on a [`View`], which combines the cache with its own
-//! [pending writes](crate::pending::PendingWrite), so that it never forgets a write while the watch lags. [`bind`],
+//! [pending writes](crate::store::pending::PendingWrite), so that it never forgets a write while the watch lags. [`bind`],
 //! [`unbind`] and [`open_push`] answer requests. Between requests, [`next`] returns one step at a time, up to
 //! [`ArtifactStep::Wait`].
 

@@ -11,14 +11,14 @@ use super::pruning::{remember_binding, wait_for_owner};
 use super::requests::pin;
 use super::same_tag::{duplicate, is_deleted_elsewhere};
 use super::view::View;
-use crate::cache::Cache;
-use crate::condition::{self, Wanted};
-use crate::moment::Moment;
-use crate::object::ObjectName;
-use crate::oci_name;
-use crate::pending::PendingWrite;
+use crate::charts::oci_name;
+use crate::naming::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::CachedRenderBinding;
+use crate::reporting::condition::{self, Wanted};
+use crate::store::cache::Cache;
+use crate::store::pending::PendingWrite;
+use crate::time::moment::Moment;
 use solar_api::conditions::oci_cleanup;
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
 
@@ -202,7 +202,9 @@ fn plan_live(
         return wait;
     }
     // The version of a package or a Helm repository has lost its binding, and the source of its chart may be gone.
-    if cache.component_versions.count(&crate::table::IndexKey::Artifact(artifact.meta.name.clone())) > 0 {
+    if cache.component_versions.count(&crate::store::table::IndexKey::Artifact(artifact.meta.name.clone()))
+        > 0
+    {
         return ArtifactStep::Wait(None);
     }
     if super::copies::is_left_in_use(cache, artifact) {

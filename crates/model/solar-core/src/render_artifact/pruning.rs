@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use super::memory::ArtifactMemory;
 use super::view::View;
-use crate::cache::Cache;
-use crate::moment::Moment;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::CachedRenderBinding;
-use crate::target::CachedTarget;
+use crate::store::cache::Cache;
+use crate::targets::CachedTarget;
+use crate::time::moment::Moment;
 
 /// How long a Target has to bind again. It may have to repeat its request, or render its release charts first.
 const REBIND_WITHIN: Duration = Duration::from_mins(2);

@@ -6,11 +6,11 @@ use std::time::Duration;
 use super::cleanup::CleanupProblem;
 use super::memory::{ArtifactMemory, BackgroundTask, Reads, Start, Ticket};
 use super::view::{Bindings, View};
-use crate::coordinates::Coordinates;
-use crate::moment::Moment;
-use crate::object::ObjectName;
+use crate::charts::coordinates::Coordinates;
+use crate::naming::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::{CachedRenderBinding, Replaced};
+use crate::time::moment::Moment;
 
 /// A Target that uses an artifact.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,11 +5,11 @@
 
 use std::sync::Arc;
 
-use crate::cache::Cache;
-use crate::layout;
-use crate::object::ObjectName;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Returns the other artifacts with the same chart path and tag, in any namespace, on any host and below any path.
 pub fn others<'w>(

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::cache::Cache;
-use crate::grant;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::relations::grant;
 use crate::render_artifact::CachedRenderArtifact;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Returns the Registries that stand in for that of `artifact`, because its hostname no longer leads to the tag.
 ///

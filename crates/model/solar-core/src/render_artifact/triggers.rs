@@ -1,13 +1,13 @@
 //! The actors that a change of a RenderArtifact affects.
 
 use super::earlier_versions;
-use crate::actor::ActorKind;
-use crate::cache::Cache;
-use crate::protection::Protected;
+use crate::relations::protection::Protected;
 use crate::render_artifact::{self, CachedRenderArtifact, RENDER_ARTIFACT};
 use crate::render_task::RENDER_TASK;
-use crate::table::IndexKey;
-use crate::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
 
 impl Triggers for CachedRenderArtifact {
     const STATUS_OWNER: Option<ActorKind> = Some(RENDER_ARTIFACT);

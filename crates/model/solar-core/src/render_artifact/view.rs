@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::memory::ArtifactMemory;
-use crate::cache::Cache;
-use crate::object::ObjectName;
-use crate::pending::settle;
+use crate::naming::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::CachedRenderBinding;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::pending::settle;
+use crate::store::table::IndexKey;
 
 /// A consistent view of an artifact and its bindings.
 #[derive(Debug)]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use solar_api as api;
 
 use super::replaced::Replaced;
-use crate::interner::Interner;
-use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind};
-use crate::table::{CachedObject, IndexKey};
+use crate::naming::object::{ControllerRef, Meta, ObjectName, OwnerKind};
+use crate::store::interner::Interner;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// A RenderBinding.
 #[derive(Clone, Debug, PartialEq)]

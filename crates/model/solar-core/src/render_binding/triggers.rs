@@ -1,14 +1,14 @@
 //! The actors that a change of a RenderBinding affects.
 
-use crate::cache::Cache;
 use crate::component::package::PACKAGE_CHARTS;
-use crate::object::OwnerKind;
+use crate::naming::object::OwnerKind;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::RENDER_TASK;
-use crate::table::IndexKey;
-use crate::target::TARGET;
-use crate::triggers::{Affected, Triggers, add, has_changed};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed};
+use crate::targets::TARGET;
 
 impl CachedRenderBinding {
     /// Adds the actor of the owner.

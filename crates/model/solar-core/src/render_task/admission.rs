@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use fair_queue::UniqueQueue;
 
-use crate::actor::ActorKey;
-use crate::moment::Moment;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::store::actor::ActorKey;
+use crate::time::moment::Moment;
 
 /// How long a free slot is reserved for the task that was woken for it.
 const KEPT_FOR: Duration = Duration::from_secs(1);
@@ -72,7 +72,7 @@ impl Admissions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::actor::ActorKind;
+    use crate::store::actor::ActorKind;
 
     fn task(namespace: &str, name: &str) -> ActorKey {
         ActorKey::new(ActorKind("RenderTask"), ObjectName::new(namespace, name))

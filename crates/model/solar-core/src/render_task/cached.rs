@@ -6,16 +6,19 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use super::entry::{self, InstalledRelease, RemovedRelease};
-use crate::actor::ActorKind;
-use crate::coordinates::Coordinates;
-use crate::hash::PayloadHash;
-use crate::identity::{self, Workload};
-use crate::interner::Interner;
-use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
-use crate::packed::Packed;
-use crate::pull_access::PullAccess;
-use crate::table::{CachedObject, IndexKey};
-use crate::{content, footprint, interruption, layout, names};
+use crate::access::pull_access::PullAccess;
+use crate::charts::coordinates::Coordinates;
+use crate::charts::{content, layout};
+use crate::naming::hash::PayloadHash;
+use crate::naming::identity::{self, Workload};
+use crate::naming::names;
+use crate::naming::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
+use crate::store::actor::ActorKind;
+use crate::store::footprint;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
+use crate::time::interruption;
 
 /// The actors of RenderTasks.
 pub const RENDER_TASK: ActorKind = ActorKind("RenderTask");

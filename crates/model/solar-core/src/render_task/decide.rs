@@ -8,13 +8,13 @@ use solar_api::{RenderTaskStatus, RenderTaskType, Target};
 
 use super::memory::{DIGEST_LAG, Pause, Submission, TaskMemory};
 use super::status::{failure, has_failed_finally, is_true, set, write, write_result};
-use crate::cache::Cache;
-use crate::condition;
-use crate::event::NewEvent;
-use crate::moment::Moment;
 use crate::registry::SigningSecret;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::CachedRenderTask;
+use crate::reporting::condition;
+use crate::reporting::event::NewEvent;
+use crate::store::cache::Cache;
+use crate::time::moment::Moment;
 
 /// The value of `status.attempts` that marks a failure as final.
 pub const MAX_ATTEMPTS: i32 = 3;

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{self as api, JsonObject};
 
-use crate::hash::{ContentHash, PayloadHash};
-use crate::identity::{Identity, Workload};
-use crate::interner::Interner;
-use crate::object::ObjectName;
-use crate::{content, layout, values};
+use crate::charts::{content, layout, values};
+use crate::naming::hash::{ContentHash, PayloadHash};
+use crate::naming::identity::{Identity, Workload};
+use crate::naming::object::ObjectName;
+use crate::store::interner::Interner;
 
 /// For how many seconds an uninstallation counts against `maxUninstalls`.
 const COUNTS_FOR: i64 = 3_600;

@@ -7,8 +7,8 @@ use solar_api::conditions::render_task as reason;
 use super::decide::denied_mark;
 use super::status::is_true;
 use super::{CachedRenderTask, JobOutcome, TaskView};
-use crate::moment::Moment;
-use crate::retry;
+use crate::time::moment::Moment;
+use crate::time::retry;
 
 /// How long a pushed digest counts although the watch does not show it in the status of the artifact.
 pub(super) const DIGEST_LAG: Duration = Duration::from_secs(5);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use solar_api::conditions::render_task as reason;
 
 use crate::delivery::cause::Cause;
-use crate::interruption::Halted;
-use crate::retry;
+use crate::time::interruption::Halted;
+use crate::time::retry;
 
 /// The cause of a failed attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use solar_api::RenderTaskStatus;
 use solar_api::conditions::render_task as reason;
 
 use super::{CachedRenderTask, Fault, JobOutcome, MAX_ATTEMPTS, Signed, TaskStep};
-use crate::condition::{self, Status, Wanted};
-use crate::event::NewEvent;
-use crate::summary::Summary;
+use crate::reporting::condition::{self, Status, Wanted};
+use crate::reporting::event::NewEvent;
+use crate::reporting::summary::Summary;
 
 /// The conditions about attempts, in their order in the status.
 const JOB_CONDITIONS: [&str; 3] = [reason::JOB_SUCCEEDED, reason::JOB_FAILED, reason::JOB_SCHEDULED];

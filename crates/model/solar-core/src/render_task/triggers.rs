@@ -1,14 +1,14 @@
 //! The actors that a change of a RenderTask affects.
 
-use crate::actor::ActorKind;
-use crate::cache::Cache;
-use crate::layout;
-use crate::protection::RELEASE_PROTECTION;
+use crate::charts::layout;
+use crate::relations::protection::RELEASE_PROTECTION;
 use crate::release::RELEASE;
 use crate::render_task::{CachedRenderTask, RENDER_TASK};
-use crate::table::IndexKey;
-use crate::target::TARGET;
-use crate::triggers::{Affected, Triggers, add, has_changed};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, has_changed};
+use crate::targets::TARGET;
 
 impl Triggers for CachedRenderTask {
     const STATUS_OWNER: Option<ActorKind> = Some(RENDER_TASK);

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::target_resolved;
 
-use crate::cache::Cache;
-use crate::condition::{self, Status, Wanted};
-use crate::grant;
-use crate::object::{Meta, ObjectName};
+use crate::naming::object::{Meta, ObjectName};
+use crate::relations::grant;
+use crate::reporting::condition::{self, Status, Wanted};
+use crate::store::cache::Cache;
 
 pub(crate) fn absent(kind: &str, name: &ObjectName, meta: Option<&Meta>, field: &str) -> String {
     match meta {

@@ -11,7 +11,7 @@ use solar_api::conditions::{
     discovered, following, oci_cleanup, ready, release_resolved, render_task, summary,
 };
 
-use crate::condition::{self, Status, Wanted};
+use crate::reporting::condition::{self, Status, Wanted};
 
 /// The message of `Ready` if it follows from the other conditions.
 pub const DONE: &str = "Nothing is left to do";

@@ -18,9 +18,9 @@ use super::remnants::held_for;
 use super::roster::Roster;
 use super::stages::{OTHERS, Stages};
 use super::tally::listed;
-use crate::condition::Wanted;
 use crate::delivery::State;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::reporting::condition::Wanted;
 use crate::rollout_check::Open;
 
 /// How long a restored rollout waits for the rest of the backup. A stage could pass with only some of its Targets.

@@ -9,7 +9,7 @@ use solar_api::conditions::rolled_out::{OUTSIDE_WINDOW, PROGRESSING};
 use super::advance::{Flow, Run};
 use super::members::Position;
 use super::pick::{is_up_to, position};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// How often to look for the end of a removal. A Target without a binding does not tell the Release.
 const DURING_REMOVAL: SignedDuration = SignedDuration::from_secs(10);

@@ -10,7 +10,7 @@ use solar_api::{
 };
 
 use super::stages::Stages;
-use crate::condition;
+use crate::reporting::condition;
 
 /// The most withdrawn revisions that are remembered.
 const MAX_WITHDRAWN: usize = 32;

@@ -6,12 +6,12 @@ use solar_api::{Blame, RolloutStatus, WithdrawnVersion};
 
 use super::begin::{Action, Request, withdrawal};
 use super::revision::{self, CachedRevision};
-use crate::cache::Cache;
 use crate::discovery::{self, Range};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::rollout::Roster;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// The most versions that a Release or a bootstrap chart remembers for a workload.
 pub(crate) const MAX_VERSIONS: usize = 32;

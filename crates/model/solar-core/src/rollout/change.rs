@@ -10,13 +10,13 @@ use solar_api::{JsonObject, TargetValues};
 use super::leaves::{Layers, Leaves, fingerprint};
 use super::revision::{self, CachedRevision};
 use super::variants::Variants;
-use crate::cache::Cache;
+use crate::charts::values;
 use crate::delivery::Seen;
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
-use crate::target::CachedTarget;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
+use crate::store::cache::Cache;
 use crate::target_report::Contents;
-use crate::values;
+use crate::targets::CachedTarget;
 
 /// The value that picks the variant of a chart from `build`.
 const VARIANT: &str = "variant";

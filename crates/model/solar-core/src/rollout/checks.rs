@@ -8,9 +8,9 @@ use solar_api::conditions::rolled_out::AWAITING_CHECK;
 use super::advance::{Flow, Run};
 use super::members::Members;
 use super::stages::Stages;
-use crate::cache::Cache;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::rollout_check::{Open, reference, scope};
+use crate::store::cache::Cache;
 
 /// Returns for each stage the checks that `revision` has not passed: its own, and the grants' checks for its `members`.
 pub(crate) fn open_checks(

@@ -7,10 +7,10 @@ use solar_api::conditions::rolled_out::{
 use solar_api::{CheckRecord, CheckResult, Expedite, ReleaseStatus};
 
 use super::{Action, CachedRollout, was_stable};
-use crate::condition;
-use crate::event::NewEvent;
-use crate::hash::hash8;
+use crate::naming::hash::hash8;
 use crate::release::Milestone;
+use crate::reporting::condition;
+use crate::reporting::event::NewEvent;
 
 const STARTED_EVENT: &str = "RolloutStarted";
 const STAGE_EVENT: &str = "StageStarted";

@@ -7,15 +7,15 @@ use solar_api::{self as api, ReleaseRevisionSpec, RenderTaskSpec};
 
 use super::roster::members;
 use super::{installed, revision};
-use crate::cache::Cache;
+use crate::charts::layout;
 use crate::discovery;
-use crate::hash::PayloadHash;
-use crate::identity;
-use crate::layout;
-use crate::object::{Meta, ObjectName};
+use crate::naming::hash::PayloadHash;
+use crate::naming::identity;
+use crate::naming::object::{Meta, ObjectName};
 use crate::release::CachedRelease;
-use crate::table::IndexKey;
-use crate::target::newest_bootstrap;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::newest_bootstrap;
 
 /// The most Targets whose tasks are read. They stand for different charts.
 const MAX_SAMPLES: usize = 32;

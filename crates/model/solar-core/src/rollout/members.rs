@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use super::change::Change;
 use super::untried::{Candidate, Fitness};
 use crate::delivery::{Checks, Seen, State};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::target_report::Restarts;
 
 /// Where a Target is on its way through the gate of its stage.

@@ -13,15 +13,15 @@ use super::revision;
 use super::stages::{Stage, Stages};
 use super::stored::{has_rollout, last_request, stored_state};
 use super::window::Window;
-use crate::cache::Cache;
-use crate::layout;
-use crate::object::{Meta, ObjectName};
+use crate::charts::layout;
+use crate::naming::object::{Meta, ObjectName};
 use crate::release::{CachedRelease, RELEASE};
 use crate::render_task::InstalledRelease;
-use crate::table::IndexKey;
-use crate::target::{CachedTarget, TARGET, newest_bootstrap};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, add};
 use crate::target_report::{Silence, standing};
-use crate::triggers::{Affected, add};
+use crate::targets::{CachedTarget, TARGET, newest_bootstrap};
 
 /// The rollout of a Release.
 #[derive(Clone, Debug, PartialEq)]

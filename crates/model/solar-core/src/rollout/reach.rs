@@ -8,9 +8,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use super::change::{Change, Step};
 use super::members::Members;
 use super::revision::CachedRevision;
-use crate::object::ObjectName;
-use crate::selector;
-use crate::target::CachedTarget;
+use crate::naming::object::ObjectName;
+use crate::naming::selector;
+use crate::targets::CachedTarget;
 
 /// The Targets that the open revision changes.
 #[derive(Debug)]

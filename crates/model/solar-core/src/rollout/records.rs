@@ -9,7 +9,7 @@ use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord};
 use super::members::Members;
 use super::pick::position;
 use super::stages::{Stages, target_name};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// The room for the names of a stage's Targets in the status, in bytes. The name that fills it may be longer.
 const ROOM_FOR_TARGETS: usize = 200;

@@ -5,9 +5,9 @@ use solar_api::{Blame, RolloutStatus, Withdrawal};
 
 use super::begin::{BY_COMMAND, withdraw, withdrawal};
 use super::revision::{self, CachedRevision};
-use crate::cache::Cache;
-use crate::hash::hash8;
-use crate::object::ObjectName;
+use crate::naming::hash::hash8;
+use crate::naming::object::ObjectName;
+use crate::store::cache::Cache;
 
 /// Identifies the chart of `revision`, wherever it is stored.
 fn chart_of(revision: &CachedRevision) -> String {

@@ -8,17 +8,17 @@ use solar_api as api;
 
 use super::leaves::Layers;
 use super::variants::Variants;
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::{MAX_NOTE, fit_text};
 use crate::delivery::Content;
-use crate::fit::fit;
-use crate::object::{Meta, ObjectName, annotation, creation_time};
-use crate::protection::Protected;
+use crate::naming::fit::fit;
+use crate::naming::object::{Meta, ObjectName, annotation, creation_time};
+use crate::relations::protection::Protected;
 use crate::release::triggers::targets_of_release;
 use crate::release::{CachedRelease, RELEASE};
-use crate::table::{CachedObject, IndexKey};
-use crate::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::reporting::condition::{MAX_NOTE, fit_text};
+use crate::store::cache::Cache;
+use crate::store::table::{CachedObject, IndexKey};
+use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
 
 /// The most characters of the Release's name in a revision's name.
 const MAX_PREFIX: usize = 240;

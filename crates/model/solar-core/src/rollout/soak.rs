@@ -9,7 +9,7 @@ use super::advance::{Flow, Run};
 use super::members::Position;
 use super::pick::position;
 use super::tally::Tally;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::target_report::Restarts;
 
 /// How long connected agents have to answer at the end of a soak, before `maxSilent` excuses them.

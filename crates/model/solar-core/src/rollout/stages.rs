@@ -8,10 +8,11 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
 
 use super::window::Window;
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
-use crate::share::Share;
-use crate::{duration, selector};
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
+use crate::naming::selector;
+use crate::relations::share::Share;
+use crate::time::duration;
 
 /// The stage of the Targets that no other stage selects. No other stage can have this name.
 pub(super) const OTHERS: &str = "(others)";

@@ -13,7 +13,7 @@ use super::records;
 use super::stages::{OTHERS, target_name};
 use super::tally::{MAX_NAMED, Tally, listed};
 use crate::delivery::State;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 impl<'a> Run<'a> {
     /// Records why the stage at `at` stalls, and the Targets that a person may skip.

@@ -6,8 +6,8 @@ use solar_api::names::{ROLLOUT_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
 use solar_api::{self as api, RolloutStatus, StageRecord};
 
 use super::begin::Request;
-use crate::condition;
-use crate::object::{Meta, annotation};
+use crate::naming::object::{Meta, annotation};
+use crate::reporting::condition;
 
 /// Returns the part of a status that must survive a backup without status, as the value of the annotation.
 pub fn durable(state: &RolloutStatus) -> String {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use solar_api::SuspendedTarget;
 
 use super::tally::{MAX_NAMED, listed};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// The most suspended Targets in the status.
 const MAX_LISTED: usize = 20;

@@ -10,7 +10,7 @@ use super::members::Position;
 use super::pick::{is_up_to, position};
 use super::stages::OTHERS;
 use crate::delivery::State;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// How long a Target may need to replace a failure of the earlier revision in its conditions.
 const STALE_FAILURE: SignedDuration = SignedDuration::from_secs(10);

@@ -12,7 +12,7 @@ use super::records;
 use super::stages::target_name;
 use super::tally::{Tally, listed};
 use super::untried::{Fitness, Untried};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 const REMEDY: &str = "bring it back, or run `rollout undo`. After `rollout skip`, another Target goes first";
 

@@ -11,12 +11,12 @@ use solar_api::conditions::installed;
 use super::change::{Change, SURVIVAL, Step};
 use super::revision::CachedRevision;
 use super::stages::Stages;
-use crate::cache::Cache;
-use crate::condition;
 use crate::delivery::{Contact, Delivery, State};
-use crate::object::ObjectName;
-use crate::target::CachedTarget;
+use crate::naming::object::ObjectName;
+use crate::reporting::condition;
+use crate::store::cache::Cache;
 use crate::target_report::standing;
+use crate::targets::CachedTarget;
 
 /// The most Targets that go first together. The status has their names.
 const MAX_FIRST: usize = 20;

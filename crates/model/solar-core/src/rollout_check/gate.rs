@@ -5,16 +5,16 @@ use std::fmt;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_api::{CheckRecord, CheckReference, CheckResult, RolloutCheckSpec};
 
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 use crate::reference_grant::CachedGrant;
 use crate::release::CachedRelease;
 use crate::rollout::Stages;
-use crate::table::IndexKey;
-use crate::target::CachedTarget;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::CachedTarget;
 
 /// A check that is needed, and has not passed. As text, it is the predicate of a sentence about the revision.
 #[derive(Clone, Debug, PartialEq)]

@@ -8,13 +8,13 @@ use jiff::Timestamp;
 use solar_api::{CheckRecord, CheckReference, CheckResult};
 
 use super::{CachedCheck, Open, of_target};
-use crate::cache::Cache;
-use crate::object::{Meta, ObjectName};
+use crate::naming::object::{Meta, ObjectName};
 use crate::reference_grant::limits;
 use crate::release::CachedRelease;
 use crate::rollout;
-use crate::table::IndexKey;
-use crate::target::{CachedTarget, HoldReason};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::{CachedTarget, HoldReason};
 
 /// The most results in a status from the Release's namespace, and from all others. So a team cannot push out those of a grant.
 const MAX_RECORDS: usize = 32;

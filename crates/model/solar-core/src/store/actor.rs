@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// The kind of an actor. There may be several kinds for one kind of object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

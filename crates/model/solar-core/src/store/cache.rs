@@ -7,17 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use crate::coordinates::Coordinates;
-use crate::interner::Interner;
-use crate::journal::{Bookmark, Journal};
-use crate::object::{Meta, ObjectName};
+use crate::charts::coordinates::Coordinates;
+use crate::naming::object::{Meta, ObjectName};
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
-use crate::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
-use crate::target::{CachedTarget, Predecessors, ReadinessCounts, RestoredObjects};
+use crate::store::interner::Interner;
+use crate::store::journal::{Bookmark, Journal};
+use crate::store::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
+use crate::store::unreadable::UnreadableObjects;
 use crate::target_report::{CachedReport, InstallationCounts};
-use crate::unreadable::UnreadableObjects;
+use crate::targets::{CachedTarget, Predecessors, ReadinessCounts, RestoredObjects};
 
 /// Registers the kinds: declares [`Cache`] with a table for each, and implements [`HasTable`]. The function after `then` is
 /// called after each change of an object, to update data that is derived from several tables.
@@ -102,7 +102,7 @@ macro_rules! tables {
 }
 
 tables! {
-    Target in targets: crate::target::CachedTarget, then target_changed;
+    Target in targets: crate::targets::CachedTarget, then target_changed;
     TargetReport in reports: crate::target_report::CachedReport, then report_changed;
     Release in releases: crate::release::CachedRelease;
     ReleaseBinding in release_bindings: crate::release_binding::CachedReleaseBinding, then release_binding_changed;

@@ -4,9 +4,9 @@ use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::Arc;
 
-use crate::coordinates::Coordinates;
-use crate::object::{ControllerRef, Meta, NameParts, ObjectName, SharedList};
-use crate::pull_access::PullAccess;
+use crate::access::pull_access::PullAccess;
+use crate::charts::coordinates::Coordinates;
+use crate::naming::object::{ControllerRef, Meta, NameParts, ObjectName, SharedList};
 
 /// The shared values. Unused ones are dropped lazily, on a later change of the cache.
 #[derive(Debug, Default)]

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// The most changes that are kept.
 const CAPACITY: usize = 16_384;

@@ -10,8 +10,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api as api;
 use solar_api::conditions as words;
 
-use crate::hash::PayloadHash;
-use crate::{render_artifact, summary};
+use crate::naming::hash::PayloadHash;
+use crate::render_artifact;
+use crate::reporting::summary;
 
 /// A value as bytes. Packed values are equal if and only if their values are.
 pub struct Packed<T> {

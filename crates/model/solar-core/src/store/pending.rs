@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::moment::Moment;
-use crate::object::Meta;
-use crate::table::CachedObject;
+use crate::naming::object::Meta;
+use crate::store::table::CachedObject;
+use crate::time::moment::Moment;
 
 /// The last known state of an object that an actor has written or read itself. It counts until the watch has caught up.
 #[derive(Clone, Debug, PartialEq)]

@@ -10,13 +10,13 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StatusCause;
 
-use crate::hash::PayloadHash;
-use crate::interner::Interner;
-use crate::object::{Meta, ObjectName};
-use crate::summary;
-use crate::target::HoldReason;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::{Meta, ObjectName};
+use crate::reporting::summary;
+use crate::store::interner::Interner;
+use crate::targets::HoldReason;
 
-/// An object with metadata. [`cache`](crate::cache) implements it for each kind.
+/// An object with metadata. [`cache`](crate::store::cache) implements it for each kind.
 pub trait HasMeta: Send + Sync + 'static {
     /// Returns the object's metadata.
     fn meta(&self) -> &Meta;
@@ -143,7 +143,7 @@ impl IndexKey {
     }
 }
 
-/// The cached objects of one kind. [`Cache`](crate::cache::Cache) writes them.
+/// The cached objects of one kind. [`Cache`](crate::store::cache::Cache) writes them.
 #[derive(Debug)]
 pub struct Table<R> {
     // Used for lookups only: nothing depends on the order of these maps.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use crate::actor::{ActorKey, ActorKind};
-use crate::cache::{Cache, HasTable};
-use crate::object::{Meta, ObjectName};
-use crate::protection::Protected;
-use crate::table::CachedObject;
+use crate::naming::object::{Meta, ObjectName};
+use crate::relations::protection::Protected;
+use crate::store::actor::{ActorKey, ActorKind};
+use crate::store::cache::{Cache, HasTable};
+use crate::store::table::CachedObject;
 
 /// The actors to wake.
 pub type Affected = BTreeSet<ActorKey>;

@@ -11,18 +11,18 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde::{Deserialize, Serialize};
 use solar_api::conditions::summary;
 
-use crate::cache::Cache;
-use crate::condition::Wanted;
-use crate::object::{Meta, ObjectName};
+use crate::naming::object::{Meta, ObjectName};
 use crate::profile::PROFILE;
 use crate::registry_binding::REGISTRY_BINDING;
 use crate::release::RELEASE;
 use crate::release::triggers::targets_of_release;
 use crate::release_binding::RELEASE_BINDING;
-use crate::summary::Summary;
-use crate::table::IndexKey;
-use crate::target::TARGET;
-use crate::triggers::{Affected, add};
+use crate::reporting::condition::Wanted;
+use crate::reporting::summary::Summary;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, add};
+use crate::targets::TARGET;
 
 /// What is known about an object that cannot be parsed.
 #[derive(Clone, Debug, PartialEq)]

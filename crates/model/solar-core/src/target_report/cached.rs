@@ -11,13 +11,13 @@ use super::health::{Contents, Health, Restarts, Trouble, TroubleKind};
 use super::stopped;
 use super::token::{TOKEN_ANNOTATION, Validity};
 use super::trust::Trust;
-use crate::actor::ActorKind;
-use crate::escape;
-use crate::hash::PayloadHash;
-use crate::interner::Interner;
-use crate::layout;
-use crate::object::Meta;
-use crate::table::{CachedObject, IndexKey};
+use crate::charts::layout;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::Meta;
+use crate::reporting::escape;
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::table::{CachedObject, IndexKey};
 
 /// The actors of TargetReports.
 pub const TARGET_REPORT: ActorKind = ActorKind("TargetReport");

@@ -8,9 +8,9 @@ use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UNHEALT
 use solar_api::conditions::ready;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
 
-use crate::condition;
-use crate::object::ObjectName;
-use crate::target::{CachedTarget, Readiness};
+use crate::naming::object::ObjectName;
+use crate::reporting::condition;
+use crate::targets::{CachedTarget, Readiness};
 
 /// Status and reason of the Targets that are not up to date, the worst first.
 const BEHIND: [(&str, &str); 4] =

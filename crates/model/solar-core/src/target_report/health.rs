@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use solar_api as api;
 
-use crate::escape;
+use crate::reporting::escape;
 
 const PATIENCE: SignedDuration = SignedDuration::from_secs(api::Health::PATIENCE);
 /// Two reports may give the same restart times that differ by this much.

@@ -10,9 +10,9 @@ use solar_api::conditions::{installed, report_problem, token_expiring};
 
 use super::cached::{CachedReport, Observation};
 use super::token::Validity;
-use crate::condition::{self, Wanted};
-use crate::layout;
-use crate::target::CachedTarget;
+use crate::charts::layout;
+use crate::reporting::condition::{self, Wanted};
+use crate::targets::CachedTarget;
 
 /// How often a cluster reports, unless its Target says otherwise.
 pub const DEFAULT_INTERVAL: Duration = Duration::from_mins(5);
@@ -28,7 +28,7 @@ const SEVERAL_CLUSTERS: &str = "Two clusters report for this Target, so no repor
 
 /// Returns the duration in `spec.reportInterval`.
 pub fn interval(text: Option<&str>) -> Duration {
-    text.and_then(crate::duration::parse)
+    text.and_then(crate::time::duration::parse)
         .filter(SignedDuration::is_positive)
         .map_or(DEFAULT_INTERVAL, SignedDuration::unsigned_abs)
 }

@@ -6,7 +6,7 @@ use solar_api::{self as api, ChartState, StoppedRelease};
 
 use super::cached::{Chart, Observation};
 use super::health::{Health, Trouble, TroubleKind};
-use crate::hash::PayloadHash;
+use crate::naming::hash::PayloadHash;
 
 /// How long a container must run after a crash to have got over it.
 const RECOVERY: SignedDuration = SignedDuration::from_mins(10);
@@ -71,8 +71,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
+    use crate::store::triggers::Triggers;
     use crate::target_report::{CachedReport, plan};
-    use crate::triggers::Triggers;
 
     /// Returns a report of the second 100, from words such as `failing` and `zero`.
     fn report(words: &str, status: &Value) -> CachedReport {

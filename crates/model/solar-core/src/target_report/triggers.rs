@@ -6,12 +6,12 @@ use jiff::Timestamp;
 
 use super::cached::{CachedReport, Observation, TARGET_REPORT};
 use super::stopped;
-use crate::cache::Cache;
 use crate::release::RELEASE;
 use crate::rollout::wake_for_report;
-use crate::table::IndexKey;
-use crate::target::TARGET;
-use crate::triggers::{Affected, Listing, Triggers, add};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Listing, Triggers, add};
+use crate::targets::TARGET;
 
 impl Triggers for CachedReport {
     const IS_OPTIONAL: bool = true;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use solar_api::TargetReportSpec;
 
-use crate::cache::Cache;
-use crate::hash::sha256_hex;
+use crate::naming::hash::sha256_hex;
+use crate::store::cache::Cache;
 
 /// The most Targets that a warning names.
 const MAX_NAMED: usize = 5;

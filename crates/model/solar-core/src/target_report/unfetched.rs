@@ -6,12 +6,13 @@ use std::sync::Arc;
 use solar_api::{ChartState, RenderTaskType};
 
 use super::Observation;
-use crate::cache::Cache;
+use crate::charts::layout;
 use crate::component::package;
 use crate::component_version::CachedComponentVersion;
-use crate::object::ObjectName;
-use crate::table::IndexKey;
-use crate::{layout, rollout};
+use crate::naming::object::ObjectName;
+use crate::rollout;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// The charts to look for.
 #[derive(Debug, Default)]

@@ -13,11 +13,11 @@ use super::base::cached::CachedTarget;
 use super::base::plan::{TargetPlan, TargetStep};
 use super::report::condition_events::bootstrap_ready_event;
 use super::report::installed::push_time;
-use crate::cache::Cache;
-use crate::condition::{self, Status};
-use crate::event::NewEvent;
-use crate::layout;
-use crate::table::IndexKey;
+use crate::charts::layout;
+use crate::reporting::condition::{self, Status};
+use crate::reporting::event::NewEvent;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Whether there is room for bookkeeping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

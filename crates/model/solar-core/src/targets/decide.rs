@@ -21,11 +21,11 @@ use super::wanted::registry::{self, RenderRegistry};
 use super::wanted::releases::{self, Releases};
 use super::wanted::workloads;
 use super::{deletion, outdated};
-use crate::cache::Cache;
 use crate::delivery::Delivery;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::rollout;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Decides the next steps for `target`.
 ///

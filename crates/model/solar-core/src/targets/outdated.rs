@@ -17,15 +17,15 @@ use super::charts::release_charts::ReleaseCharts;
 use super::past::Past;
 use super::report::installed::Needed;
 use super::wanted::releases::{BoundRelease, Releases, repository};
-use crate::host;
-use crate::layout;
-use crate::object::ObjectName;
-use crate::quota;
+use crate::access::host;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::{CachedRenderBinding, Replaced};
 use crate::render_task::{CachedRenderTask, InstalledRelease};
-use crate::table::IndexKey;
+use crate::reporting::quota;
+use crate::store::table::IndexKey;
 
 /// The steps, and the time until the next ones.
 #[derive(Default)]

@@ -19,13 +19,13 @@ use super::decide::Examined;
 use super::next::limit;
 use super::next::wait::Wait;
 use super::wanted::target_values;
-use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::relations::share::Share;
 use crate::release::CachedRelease;
 use crate::render_task::InstalledRelease;
-use crate::share::Share;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// What a Target would install.
 #[derive(Clone, Debug, Default)]
@@ -69,7 +69,7 @@ pub struct Accepted {
     pub release: Arc<CachedRelease>,
     /// Its ComponentVersion.
     pub version: Arc<CachedComponentVersion>,
-    /// Its [names](crate::identity::Identity), unless it can have no chart.
+    /// Its [names](crate::naming::identity::Identity), unless it can have no chart.
     pub identity: Option<String>,
 }
 
@@ -111,7 +111,7 @@ pub fn preview(
         _ if target.suspended => Some("The Target is suspended".to_owned()),
         _ if registry.usable.is_none() => Some(registry.condition.message),
         Some(Wait::Names(hold)) => Some(hold.to_string()),
-        _ => target.excess.map(crate::payload::Excess::message),
+        _ => target.excess.map(crate::charts::payload::Excess::message),
     };
     let lasts = |effect: Effect| effect.keeps_behind() && !effect.is_leaving();
     let held = next.holds.iter().filter(|it| lasts(it.cause.meaning().effect));

@@ -3,23 +3,23 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::actor::ActorKind;
-use crate::cache::Cache;
 use crate::profile::triggers::waiting_profile;
 use crate::profile::{self, CachedProfile, PROFILE_BINDINGS};
-use crate::protection::Protected;
 use crate::registry::REGISTRY;
 use crate::registry_binding::REGISTRY_BINDING;
 use crate::registry_binding::triggers::selectors_of_target;
+use crate::relations::protection::Protected;
 use crate::release::RELEASE;
 use crate::release_binding::RELEASE_BINDING;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
 use crate::rollout::{wake_rollouts_of, wake_staged};
-use crate::table::IndexKey;
-use crate::target::{CachedTarget, HoldReason, TARGET, wake_for_restore};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::store::triggers::{Affected, Triggers, add, existence_changed, has_changed, protect};
 use crate::target_report::TARGET_REPORT;
-use crate::triggers::{Affected, Triggers, add, existence_changed, has_changed, protect};
+use crate::targets::{CachedTarget, HoldReason, TARGET, wake_for_restore};
 
 impl Triggers for CachedTarget {
     const STATUS_OWNER: Option<ActorKind> = Some(TARGET);

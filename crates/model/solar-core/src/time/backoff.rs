@@ -1,4 +1,4 @@
-//! Exponential backoff with jitter. The values are in [`retry`](crate::retry).
+//! Exponential backoff with jitter. The values are in [`retry`](crate::time::retry).
 
 use std::time::Duration;
 

@@ -10,8 +10,8 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use solar_api::names::INTERRUPTED_ANNOTATION_PREFIX;
 
-use crate::hash::hash8;
-use crate::object::annotation;
+use crate::naming::hash::hash8;
+use crate::naming::object::annotation;
 
 /// The attempts that begin at once.
 const AT_ONCE: u32 = 3;

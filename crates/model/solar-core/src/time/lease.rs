@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use crate::moment::Moment;
+use crate::time::moment::Moment;
 
 /// Intervals of leader election, set once at start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

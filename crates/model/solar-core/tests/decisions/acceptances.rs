@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use solar_core::condition::Wanted;
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
-use solar_core::target::{Acceptance, SentAcceptances};
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition::Wanted;
+use solar_core::targets::{Acceptance, SentAcceptances};
+use solar_core::time::moment::Moment;
 
 fn verdict(binding: &str, hash: u64) -> Acceptance {
     let accepted = Wanted::yes("Accepted", "Accepted", "");

@@ -11,19 +11,19 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
-use solar_core::backoff::FailedCheck;
-use solar_core::cache::Cache;
-use solar_core::moment::Moment;
-use solar_core::names;
-use solar_core::object::ObjectName;
-use solar_core::packed::Packed;
-use solar_core::pending::PendingWrite;
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{
     self, ArtifactMemory, ArtifactStep, BindDecision, BindingChange, CachedRenderArtifact, CleanupProblem,
     Delay, Owner, PushDecision, PushRequest, TagCheck, UNANSWERED_WRITE, View, Written,
 };
 use solar_core::render_binding::CachedRenderBinding;
-use solar_core::target::CachedTarget;
+use solar_core::store::cache::Cache;
+use solar_core::store::packed::Packed;
+use solar_core::store::pending::PendingWrite;
+use solar_core::targets::CachedTarget;
+use solar_core::time::backoff::FailedCheck;
+use solar_core::time::moment::Moment;
 
 use crate::artifacts::{OPTIONS, a_binding, an_artifact, coordinates, name, registry};
 use crate::support::{at, edit, target};

@@ -4,11 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use solar_api as api;
-use solar_core::backoff::FailedCheck;
-use solar_core::cache::Cache;
-use solar_core::coordinates::Coordinates;
-use solar_core::object::ObjectName;
-use solar_core::pending::{PendingWrite, is_overdue, settle};
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_artifact::{
@@ -16,7 +13,10 @@ use solar_core::render_artifact::{
     CleanupProblem, Delay, Owner, PushDecision, TagCheck, Written,
 };
 use solar_core::render_binding::CachedRenderBinding;
-use solar_core::target::CachedTarget;
+use solar_core::store::cache::Cache;
+use solar_core::store::pending::{PendingWrite, is_overdue, settle};
+use solar_core::targets::CachedTarget;
+use solar_core::time::backoff::FailedCheck;
 
 use crate::artifacts::{
     OPTIONS, a_binding, an_artifact, cache, confirmed, coordinates, next, owner, push, registry, seconds,

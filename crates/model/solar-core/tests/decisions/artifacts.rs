@@ -6,19 +6,19 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
 use solar_api::{self as api};
-use solar_core::cache::Cache;
-use solar_core::condition::{self, Wanted};
-use solar_core::coordinates::Coordinates;
-use solar_core::moment::Moment;
-use solar_core::names;
-use solar_core::object::ObjectName;
-use solar_core::pending::PendingWrite;
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{
     self, ArtifactMemory, ArtifactOptions, ArtifactStep, BindDecision, BindingChange, CachedRenderArtifact,
     Owner, PushDecision, PushRequest, View, Written,
 };
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
-use solar_core::target::CachedTarget;
+use solar_core::reporting::condition::{self, Wanted};
+use solar_core::store::cache::Cache;
+use solar_core::store::pending::PendingWrite;
+use solar_core::targets::CachedTarget;
+use solar_core::time::moment::Moment;
 
 use crate::support::{at, meta, moment, target};
 

@@ -7,19 +7,19 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use proptest::prelude::*;
 use solar_api::ComponentVersionStatus;
-use solar_core::cache::Cache;
+use solar_core::access::hostname::Hostname;
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::component_version::availability::{
     AvailabilityOptions, AvailabilityStep, Checked, Finding, Judged, Lane, Memory, Now, Turns, judge, next,
     subject,
 };
-use solar_core::hostname::Hostname;
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
-use solar_core::packed::Packed;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
-use solar_core::schedule::{next_time, phase};
+use solar_core::store::cache::Cache;
+use solar_core::store::packed::Packed;
+use solar_core::time::moment::Moment;
+use solar_core::time::schedule::{next_time, phase};
 
 use crate::support::{at, component_version, edit, meta, moment, registry};
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 use crate::support::moment;
 use proptest::prelude::*;
 use solar_core::component_version::availability::{Lane, Turns};
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::time::moment::Moment;
 
 fn name(text: &str) -> ObjectName {
     ObjectName::new("edge", text)

@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use solar_core::backoff::{delay, until_next_check};
+use solar_core::time::backoff::{delay, until_next_check};
 
 use crate::support::at;
 

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 use solar_api::names::{REGISTRY_REF_FINALIZER, RELEASE_REF_FINALIZER};
-use solar_core::binding::may_wait_for_target;
-use solar_core::cache::Cache;
-use solar_core::condition::{self, Wanted};
-use solar_core::pending::PostponedWrite;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::CachedRegistryBinding;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::target::CachedTarget;
+use solar_core::reporting::binding::may_wait_for_target;
+use solar_core::reporting::condition::{self, Wanted};
+use solar_core::store::cache::Cache;
+use solar_core::store::pending::PostponedWrite;
+use solar_core::targets::CachedTarget;
 
 use crate::artifacts::seconds;
 use crate::support::{

@@ -1,5 +1,5 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_core::condition::{self, MAX_MESSAGE, Wanted, fit_message, fit_text};
+use solar_core::reporting::condition::{self, MAX_MESSAGE, Wanted, fit_message, fit_text};
 
 use crate::support::at;
 

@@ -2,9 +2,9 @@ use std::collections::BTreeMap;
 
 use serde_json::json;
 use solar_api as api;
-use solar_core::content::{self, ReleaseContent};
-use solar_core::hash::{ContentHash, PayloadHash};
-use solar_core::pull_access::PullAccess;
+use solar_core::access::pull_access::PullAccess;
+use solar_core::charts::content::{self, ReleaseContent};
+use solar_core::naming::hash::{ContentHash, PayloadHash};
 
 use crate::support;
 

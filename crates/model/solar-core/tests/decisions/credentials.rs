@@ -8,13 +8,13 @@ use oci_names::Credentials;
 use proptest::prelude::*;
 use serde_json::json;
 use solar_api as api;
-use solar_core::cache::Cache;
-use solar_core::credential::{CredentialError, Fault, of_secret};
-use solar_core::last_secrets::LastSecrets;
-use solar_core::object::ObjectName;
+use solar_core::access::credential::{CredentialError, Fault, of_secret};
+use solar_core::access::last_secrets::LastSecrets;
+use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_artifact::CachedRenderArtifact;
+use solar_core::store::cache::Cache;
 
 use crate::artifacts::terminating;
 use crate::support::{grant, moment, registry};

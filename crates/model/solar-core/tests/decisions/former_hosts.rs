@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use solar_core::moment::Moment;
 use solar_core::render_artifact::{Comparison, FormerHosts};
+use solar_core::time::moment::Moment;
 
 #[test]
 fn a_hostname_is_closed_after_an_hour_of_silence_unless_it_led_to_another_registry() {

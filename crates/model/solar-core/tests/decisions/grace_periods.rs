@@ -5,8 +5,8 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::ReleaseBindingStatus;
 use solar_api::names::REPLACED_AT_ANNOTATION;
-use solar_core::condition::Wanted;
-use solar_core::target::{GracePeriods, TargetState, TargetStep};
+use solar_core::reporting::condition::Wanted;
+use solar_core::targets::{GracePeriods, TargetState, TargetStep};
 
 use crate::model::{Model, name, put};
 use crate::support::{at, moment, object, release_binding};
@@ -41,7 +41,7 @@ fn no_jump_of_the_clock_changes_when_a_replaced_chart_is_unbound() {
                 &cache,
                 target,
                 &model.options,
-                solar_core::target::Room::Free,
+                solar_core::targets::Room::Free,
                 moment(seconds),
                 wall,
             );
@@ -88,7 +88,7 @@ fn no_jump_of_the_clock_lets_a_waiting_release_skip_the_removal_delay() {
                 &cache,
                 target,
                 &model.options,
-                solar_core::target::Room::Free,
+                solar_core::targets::Room::Free,
                 moment(seconds),
                 at(wall),
             );

@@ -1,8 +1,8 @@
 use std::sync::Arc;
 
-use solar_core::cache::Cache;
-use solar_core::grant::allowed;
 use solar_core::reference_grant::CachedGrant;
+use solar_core::relations::grant::allowed;
+use solar_core::store::cache::Cache;
 
 use crate::support;
 

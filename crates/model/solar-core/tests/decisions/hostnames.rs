@@ -1,9 +1,9 @@
 //! A path in the hostname of a Registry, and the layouts of repositories.
 
 use solar_api::RepositoryLayout::{self, Flat, Nested};
-use solar_core::coordinates::Coordinates;
-use solar_core::hostname::Hostname;
-use solar_core::layout;
+use solar_core::access::hostname::Hostname;
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::charts::layout;
 use solar_core::registry::CachedRegistry;
 
 use crate::support::registry;
@@ -115,6 +115,6 @@ fn a_path_in_the_base_url_of_a_task_belongs_to_its_repository() {
 fn a_repository_that_the_path_makes_too_long_is_refused_with_the_limit() {
     let repository =
         cached("r.example/team", Nested).repository(&format!("edge/bootstrap-{}", "x".repeat(240)));
-    let said = solar_core::oci_name::impossible("r.example", &repository, "v1").unwrap();
+    let said = solar_core::charts::oci_name::impossible("r.example", &repository, "v1").unwrap();
     assert!(said.ends_with("it has more than 255 characters"), "{said}");
 }

@@ -1,5 +1,5 @@
 use proptest::prelude::*;
-use solar_core::host::{HostError, normalise, split_repository, validate};
+use solar_core::access::host::{HostError, normalise, split_repository, validate};
 
 #[test]
 fn all_forms_of_a_host_are_normalised_to_one() {

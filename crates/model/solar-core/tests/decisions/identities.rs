@@ -1,10 +1,10 @@
 //! Which identity a release gets, and which changes are held back.
 
 use solar_api::{BootstrapRelease, HelmResource, RemovalRecord};
-use solar_core::identity::{self, Identity, Workload};
-use solar_core::object::ObjectName;
+use solar_core::naming::identity::{self, Identity, Workload};
+use solar_core::naming::object::ObjectName;
 use solar_core::render_task::{InstalledRelease, RemovedRelease};
-use solar_core::target::identities::{Claim, Hold, Running, assign, collision, held_elsewhere};
+use solar_core::targets::identities::{Claim, Hold, Running, assign, collision, held_elsewhere};
 
 /// A release as `RELEASE UNIQUE-NAME` and its identity or workload.
 type Row = (&'static str, &'static str);

@@ -2,9 +2,9 @@
 
 use serde_json::json;
 use solar_api as api;
-use solar_core::cache::Cache;
 use solar_core::render_task::CachedRenderTask;
-use solar_core::target::{CachedTarget, EarlierCharts, HistoryLookUp, Installation};
+use solar_core::store::cache::Cache;
+use solar_core::targets::{CachedTarget, EarlierCharts, HistoryLookUp, Installation};
 
 use crate::identities::installed;
 use crate::model::name;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use solar_core::cache::Cache;
-use solar_core::object::{Meta, NameParts};
+use solar_core::naming::object::{Meta, NameParts};
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::target::CachedTarget;
+use solar_core::store::cache::Cache;
+use solar_core::targets::CachedTarget;
 
 use crate::support::{release_binding, target};
 

@@ -1,6 +1,6 @@
 //! The labels that created objects inherit.
 
-use solar_core::labels::{inherited, is_key};
+use solar_core::naming::labels::{inherited, is_key};
 
 use crate::support::labels;
 

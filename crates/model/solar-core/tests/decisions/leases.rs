@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use proptest::prelude::*;
-use solar_core::lease::{Candidate, LeaseStep, LeaseTimes, SeenLease};
-use solar_core::moment::Moment;
+use solar_core::time::lease::{Candidate, LeaseStep, LeaseTimes, SeenLease};
+use solar_core::time::moment::Moment;
 
 const TIMES: LeaseTimes = LeaseTimes {
     duration: Duration::from_secs(15),

@@ -6,11 +6,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Owne
 use kube::Resource;
 use solar_api as api;
 use solar_api::names::{REGISTRY_REF_FINALIZER, RENDER_REQUEST_ANNOTATION, TARGET_FINALIZER};
-use solar_core::cache::{Cache, HasTable};
+use solar_core::access::host;
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::charts::{content, layout};
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::coordinates::Coordinates;
-use solar_core::hash::{PayloadHash, sha256_hex};
-use solar_core::object::{Meta, ObjectName};
+use solar_core::naming::hash::{PayloadHash, sha256_hex};
+use solar_core::naming::names;
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::CachedRegistryBinding;
@@ -19,11 +21,11 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
 use solar_core::render_task::CachedRenderTask;
-use solar_core::target::{
+use solar_core::store::cache::{Cache, HasTable};
+use solar_core::targets::{
     BindAnswer, BindRequest, CachedTarget, Known, NewBootstrapTask, NewReleaseTask, TargetMemory,
     TargetOptions, TargetPlan, TargetStep, bootstrap_task, decide, postponable, release_task,
 };
-use solar_core::{content, host, layout, names};
 
 use crate::support::{self, at};
 

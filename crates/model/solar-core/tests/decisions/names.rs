@@ -1,8 +1,9 @@
-use solar_core::coordinates::Coordinates;
-use solar_core::fit::fit;
-use solar_core::hash::{ContentHash, PayloadHash, canonical_json, hash8, sha256_hex};
-use solar_core::object::ObjectName;
-use solar_core::{layout, names};
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::charts::layout;
+use solar_core::naming::fit::fit;
+use solar_core::naming::hash::{ContentHash, PayloadHash, canonical_json, hash8, sha256_hex};
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 
 fn coordinates() -> Coordinates {
     Coordinates {

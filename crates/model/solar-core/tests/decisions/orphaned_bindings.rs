@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 use solar_api as api;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
-use solar_core::pending::PendingWrite;
+use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{ArtifactMemory, View};
 use solar_core::render_binding::CachedRenderBinding;
-use solar_core::table::IndexKey;
-use solar_core::target::CachedTarget;
+use solar_core::store::cache::Cache;
+use solar_core::store::pending::PendingWrite;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::CachedTarget;
 
 use crate::artifacts::{a_binding, seconds};
 use crate::support::target;

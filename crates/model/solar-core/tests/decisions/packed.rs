@@ -5,9 +5,9 @@ use std::fmt::Debug;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use proptest::prelude::*;
 use solar_api as api;
-use solar_core::packed::{Pack, Packed};
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::table::CachedObject as _;
+use solar_core::store::packed::{Pack, Packed};
+use solar_core::store::table::CachedObject as _;
 
 use crate::support::at;
 

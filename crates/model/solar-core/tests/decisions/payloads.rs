@@ -1,8 +1,8 @@
 //! The limits and the hash of values and userdata.
 
 use serde_json::{Value, json};
-use solar_core::hash::PayloadHash;
-use solar_core::payload::{Excess, Field};
+use solar_core::charts::payload::{Excess, Field};
+use solar_core::naming::hash::PayloadHash;
 
 use crate::support::object;
 

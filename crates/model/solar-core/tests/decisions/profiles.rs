@@ -8,17 +8,17 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
 use proptest::prelude::*;
 use solar_api as api;
 use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
-use solar_core::cache::Cache;
-use solar_core::condition::{self, Wanted};
-use solar_core::names;
-use solar_core::object::ObjectName;
-use solar_core::packed::Packed;
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 use solar_core::profile::{self, BindingStep, CachedProfile, Refusals};
 use solar_core::reference_grant::CachedGrant;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::target::CachedTarget;
-use solar_core::triggers::{Affected, Triggers};
+use solar_core::reporting::condition::{self, Wanted};
+use solar_core::store::cache::Cache;
+use solar_core::store::packed::Packed;
+use solar_core::store::triggers::{Affected, Triggers};
+use solar_core::targets::CachedTarget;
 
 use crate::support::{at, edit, grant, labels, meta, release, release_binding, target};
 

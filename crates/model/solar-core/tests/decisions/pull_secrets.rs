@@ -1,9 +1,9 @@
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
-use solar_core::pull_secret::{MissingRegistry, resolve};
+use solar_core::access::pull_secret::{MissingRegistry, resolve};
+use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::CachedRegistryBinding;
+use solar_core::store::cache::Cache;
 
 use crate::support;
 
@@ -70,7 +70,7 @@ fn a_selector_conflicts_with_a_reference_only_on_the_targets_that_it_selects() {
         [(serde_json::json!({}), 1), (serde_json::json!({ "matchLabels": { "a": "b" } }), 0)]
     {
         let mut cache = Cache::default();
-        cache.insert(solar_core::target::CachedTarget::from(&support::target("edge", "berlin", "charts")));
+        cache.insert(solar_core::targets::CachedTarget::from(&support::target("edge", "berlin", "charts")));
         registry(&mut cache, "edge", "ghcr", "ghcr.io", "pull");
         registry(&mut cache, "edge", "two", "ghcr.io", "other");
         bind(&mut cache, "edge", "named", "two");

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api as api;
-use solar_core::cache::Cache;
-use solar_core::condition::Wanted;
-use solar_core::moment::Moment;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::{CachedRegistry, Checked, Extent, Finding, Memory, RegistryStep, Scope, next};
-use solar_core::target::CachedTarget;
+use solar_core::reporting::condition::Wanted;
+use solar_core::store::cache::Cache;
+use solar_core::targets::CachedTarget;
+use solar_core::time::moment::Moment;
 
 use crate::support::{at, grant, registry, target};
 

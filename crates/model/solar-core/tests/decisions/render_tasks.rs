@@ -4,17 +4,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use solar_api::{self as api};
-use solar_core::cache::Cache;
-use solar_core::condition;
-use solar_core::moment::Moment;
-use solar_core::object::{ControllerRef, ObjectName};
-use solar_core::packed::Packed;
+use solar_core::naming::object::{ControllerRef, ObjectName};
 use solar_core::registry::SigningSecret;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_task::{
     self, CachedRenderTask, Fault, JobOutcome, MAX_ATTEMPTS, Signed, TaskMemory, TaskStep, TaskView,
 };
-use solar_core::target::CachedTarget;
+use solar_core::reporting::condition;
+use solar_core::store::cache::Cache;
+use solar_core::store::packed::Packed;
+use solar_core::targets::CachedTarget;
+use solar_core::time::moment::Moment;
 
 use crate::support::{at, bootstrap_task_spec, meta, moment, target};
 

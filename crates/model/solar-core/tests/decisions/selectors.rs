@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
-use solar_core::selector::{SelectorError, matches, validate};
+use solar_core::naming::selector::{SelectorError, matches, validate};
 
 use crate::support::labels;
 

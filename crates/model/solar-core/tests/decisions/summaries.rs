@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_core::condition::{self, Status, Wanted};
-use solar_core::summary::{Summary, has_problem};
+use solar_core::reporting::condition::{self, Status, Wanted};
+use solar_core::reporting::summary::{Summary, has_problem};
 
 use crate::support::at;
 

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::{Map, Value, json};
 use solar_api as api;
-use solar_core::moment::Moment;
-use solar_core::packed::{Pack, Packed};
+use solar_core::store::packed::{Pack, Packed};
+use solar_core::time::moment::Moment;
 
 pub fn at(seconds: i64) -> Timestamp {
     Timestamp::from_second(seconds).unwrap()

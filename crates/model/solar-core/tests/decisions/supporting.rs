@@ -5,21 +5,21 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api as api;
-use solar_core::cache::Cache;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::condition::{self, Status};
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::profile::CachedProfile;
-use solar_core::protection::{BlockedDeletion, BlockedStep, Protected, Users};
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::CachedRegistryBinding;
+use solar_core::relations::protection::{BlockedDeletion, BlockedStep, Protected, Users};
 use solar_core::release::{self, CachedRelease, Resolved};
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
-use solar_core::table::IndexKey;
-use solar_core::target::CachedTarget;
+use solar_core::reporting::condition::{self, Status};
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::CachedTarget;
+use solar_core::time::moment::Moment;
 
 use crate::support::{
     at, component_version, grant, meta, references, registry, registry_binding, release as a_release,

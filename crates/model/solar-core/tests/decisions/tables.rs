@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::table::IndexKey;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
 
 use crate::support::release_binding;
 

@@ -10,14 +10,14 @@ use solar_api::names::{
     COMPONENT_VERSION_REF_FINALIZER, REGISTRY_REF_FINALIZER, RENDER_REQUEST_ANNOTATION,
     REPLACED_AT_ANNOTATION, SUSPEND_ANNOTATION, TARGET_FINALIZER,
 };
-use solar_core::cache::Cache;
-use solar_core::condition::Wanted;
-use solar_core::layout::MAX_BOOTSTRAP_VERSION;
-use solar_core::names;
-use solar_core::object::ObjectName;
+use solar_core::charts::layout::MAX_BOOTSTRAP_VERSION;
+use solar_core::naming::names;
+use solar_core::naming::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_task::CachedRenderTask;
-use solar_core::target::{Acceptance, BindAnswer, CachedTarget, RefusedTask, TargetPlan, TargetStep};
+use solar_core::reporting::condition::Wanted;
+use solar_core::store::cache::Cache;
+use solar_core::targets::{Acceptance, BindAnswer, CachedTarget, RefusedTask, TargetPlan, TargetStep};
 
 use crate::model::{Model, condition, name, put};
 use crate::support::{self, at, labels};
@@ -540,7 +540,7 @@ fn a_release_chart_gets_another_tag_if_the_name_of_its_artifact_is_taken() {
 fn a_taken_name_that_only_the_artifact_knows_of_is_avoided_as_well() {
     let mut model = Model::scene();
     let taken = bound_artifacts(&model.plan(BERLIN))[0].clone();
-    let with = solar_core::coordinates::Coordinates {
+    let with = solar_core::charts::coordinates::Coordinates {
         base_url: "h".into(),
         repository: "r".into(),
         tag: "t".into(),
@@ -781,10 +781,19 @@ fn a_failed_step_blocks_only_the_steps_that_need_it() {
 #[test]
 fn a_skipped_version_causes_one_event() {
     let mut model = Model::scene();
-    let taken =
-        solar_core::names::artifact("edge", "registry.example.com", "edge/bootstrap-berlin", "v0.0.1");
+    let taken = solar_core::naming::names::artifact(
+        "edge",
+        "registry.example.com",
+        "edge/bootstrap-berlin",
+        "v0.0.1",
+    );
     conflicting_artifact(&mut model, &taken);
-    let next = solar_core::names::artifact("edge", "registry.example.com", "edge/bootstrap-berlin", "v0.0.2");
+    let next = solar_core::naming::names::artifact(
+        "edge",
+        "registry.example.com",
+        "edge/bootstrap-berlin",
+        "v0.0.2",
+    );
     model.terminating.insert(next.clone());
     let told = |model: &Model| model.events.iter().filter(|event| event.starts_with("NameCollision")).count();
     while !bound_artifacts(&model.plan(BERLIN)).contains(&next) {
@@ -877,7 +886,7 @@ fn a_chart_of_another_target_needs_a_binding_of_its_own() {
     put(&mut model.targets, support::target("edge", "bonn", "reg"));
     put(&mut model.release_bindings, support::release_binding("edge", "bonn-web", "edge/bonn", "web"));
     model.settle();
-    let lost = solar_core::names::binding(&web_artifact(&model), "berlin");
+    let lost = solar_core::naming::names::binding(&web_artifact(&model), "berlin");
     model.bindings.remove(&name(&format!("edge/{lost}"))).unwrap();
     model.memory.clear();
     assert_eq!(model.verdict(BERLIN, "ReleasesRendered"), "False/Pending");
@@ -982,7 +991,7 @@ fn a_suspended_target_does_nothing_and_keeps_its_other_conditions() {
 
 #[test]
 fn the_wait_of_a_target_begins_when_it_is_resumed_or_gets_its_first_release() {
-    let since = |model: &Model| solar_core::target::since(&model.status(BERLIN).conditions);
+    let since = |model: &Model| solar_core::targets::since(&model.status(BERLIN).conditions);
     let mut model = ready();
     touch_values(&mut model, "edge/web", 2);
     let suspend = Some([(SUSPEND_ANNOTATION.to_owned(), "true".to_owned())].into());
@@ -1225,7 +1234,7 @@ fn the_first_version_is_one_or_follows_earlier_versions() {
     {
         let mut model = Model::scene();
         if let Some(tag) = tag {
-            let coordinates = solar_core::coordinates::Coordinates {
+            let coordinates = solar_core::charts::coordinates::Coordinates {
                 base_url: "registry.example.com".into(),
                 repository: "edge/bootstrap-berlin".into(),
                 tag: tag.into(),
@@ -1359,8 +1368,12 @@ fn the_target_reports_that_the_last_version_is_used() {
 #[test]
 fn a_bootstrap_version_with_taken_names_is_skipped_and_reported() {
     let mut model = Model::scene();
-    let artifact =
-        solar_core::names::artifact("edge", "registry.example.com", "edge/bootstrap-berlin", "v0.0.1");
+    let artifact = solar_core::naming::names::artifact(
+        "edge",
+        "registry.example.com",
+        "edge/bootstrap-berlin",
+        "v0.0.1",
+    );
     conflicting_artifact(&mut model, &artifact);
     let mut task = api::RenderTask::new("render-tgt-berlin-2", support::bootstrap_task_spec());
     task.metadata = support::meta("edge", "render-tgt-berlin-2");
@@ -1788,7 +1801,7 @@ fn a_lost_grant_deletes_nothing() {
     model.settle();
     assert_eq!(model.verdict(BERLIN, "Ready"), "False/NoReleaseBindings");
     let status = model.status(BERLIN);
-    let said = solar_core::condition::find(&status.conditions, "Ready").unwrap();
+    let said = solar_core::reporting::condition::find(&status.conditions, "Ready").unwrap();
     assert!(said.message.contains("has lost its grant"), "{}", said.message);
     assert_eq!(model.tag_names(), tags);
     assert!(status.chart_url.is_some());
@@ -2260,7 +2273,7 @@ fn changes_of_large_targets_are_collected_in_proportion_to_their_releases() {
             let binding = support::release_binding("edge", &format!("b{number}"), "berlin", "web");
             cache.insert(CachedReleaseBinding::from(&binding));
         }
-        let wait = solar_core::target::debounce(&cache, &name(BERLIN));
+        let wait = solar_core::targets::debounce(&cache, &name(BERLIN));
         assert_eq!(wait, Duration::from_millis(milliseconds), "{releases} releases");
     }
 }
@@ -2371,7 +2384,7 @@ fn a_workload_that_cannot_leave_stops_no_other_even_if_the_status_has_no_room_fo
     report.metadata = support::meta("edge", "berlin");
     cache.insert(solar_core::target_report::CachedReport::from(&report));
     let (target, memory) = (cache.targets.get(&name(BERLIN)).unwrap(), &model.memory[&name(BERLIN)]);
-    let plan = solar_core::target::decide(&cache, target, memory, &model.options, at(model.seconds))
+    let plan = solar_core::targets::decide(&cache, target, memory, &model.options, at(model.seconds))
         .expect("no question");
     let web = plan.deliveries.iter().find(|it| it.release == name("edge/web")).unwrap();
     assert!(!matches!(web.state, solar_core::delivery::State::Stopped(_)), "{:?}", web.state);

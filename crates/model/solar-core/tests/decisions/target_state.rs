@@ -4,18 +4,18 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use solar_core::backoff::FailedCheck;
-use solar_core::cache::Cache;
-use solar_core::coordinates::Coordinates;
-use solar_core::hash::PayloadHash;
-use solar_core::moment::Moment;
+use solar_core::charts::coordinates::Coordinates;
+use solar_core::naming::hash::PayloadHash;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
 use solar_core::render_task::CachedRenderTask;
-use solar_core::target::{
+use solar_core::store::cache::Cache;
+use solar_core::targets::{
     AssignedVersion, BindAnswer, HistoryLookUp, Known, REPEAT_AFTER, RecentAction, TargetPlan, TargetState,
     TargetStep,
 };
+use solar_core::time::backoff::FailedCheck;
+use solar_core::time::moment::Moment;
 
 use crate::model::{Model, name};
 use crate::support::{at, moment};
@@ -45,7 +45,7 @@ fn plan(state: &mut TargetState, model: &Model, cache: &Cache, now: Moment) -> T
     let target = cache.targets.get(&name(BERLIN)).unwrap().clone();
     let wall = at(1_000).checked_add(now.since_start()).unwrap();
     state
-        .plan(cache, &target, &model.options, solar_core::target::Room::Free, now, wall)
+        .plan(cache, &target, &model.options, solar_core::targets::Room::Free, now, wall)
         .expect("no question")
 }
 

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::{Value, json};
 use solar_api as api;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::target::{
+use solar_core::store::triggers::Triggers as _;
+use solar_core::targets::{
     CachedTarget, NewReleaseTask, OutdatedInput, StillBound, TargetStep, has_dependents, release_task,
     still_bound, to_missing_target, unwatched_registry_binding,
 };
-use solar_core::triggers::Triggers as _;
 
 use crate::model::{Model, name};
 use crate::support;

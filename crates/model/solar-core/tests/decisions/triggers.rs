@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use solar_api::{self as api};
-use solar_core::cache::Cache;
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::object::{ControllerRef, ObjectName};
+use solar_core::naming::object::{ControllerRef, ObjectName};
 use solar_core::profile::CachedProfile;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
@@ -16,8 +15,9 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_binding::CachedRenderBinding;
 use solar_core::render_task::CachedRenderTask;
-use solar_core::target::CachedTarget;
-use solar_core::triggers::{Affected, Triggers, status_owner};
+use solar_core::store::cache::Cache;
+use solar_core::store::triggers::{Affected, Triggers, status_owner};
+use solar_core::targets::CachedTarget;
 
 use crate::support::{
     bootstrap_task_spec, component_version, edit, grant, meta, references, registry, registry_binding,

@@ -1,11 +1,11 @@
 //! The actors that are affected when an object is created or deleted, for kinds that refer to others.
 
-use solar_core::cache::Cache;
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::registry_binding::CachedRegistryBinding;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::triggers::{Affected, Triggers};
+use solar_core::store::cache::Cache;
+use solar_core::store::triggers::{Affected, Triggers};
 
 use crate::support::{component_version, registry_binding, release, release_binding};
 

@@ -1,10 +1,10 @@
 //! The remedy for a cluster whose login to a registry is missing or refused.
 
 use solar_api::conditions::installed;
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding;
+use solar_core::store::cache::Cache;
 use solar_core::target_report::Chart;
 
 use super::Advice;

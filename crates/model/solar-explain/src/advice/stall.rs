@@ -1,7 +1,7 @@
 //! The commands that end the stall of a rollout.
 
 use solar_api::{RolloutStatus, Stall};
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 
 use super::Advice;
 use crate::escape::word;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use solar_core::object::ObjectName;
-use solar_core::target::{CachedTarget, HoldReason, message_of};
+use solar_core::naming::object::ObjectName;
+use solar_core::targets::{CachedTarget, HoldReason, message_of};
 
 use super::{Finding, Severity};
 use crate::fleet::{Phase, counted};

@@ -23,9 +23,9 @@ use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 use solar_api::Stall;
 use solar_api::conditions::{chart_available, installed, removing};
-use solar_core::cache::Cache;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
 use solar_core::rollout::target_name;
+use solar_core::store::cache::Cache;
 
 pub use self::severity::Severity;
 pub(crate) use self::warnings::UNBOUND;

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use solar_api::conditions::{installed, report_problem};
-use solar_core::cache::Cache;
-use solar_core::condition;
-use solar_core::object::ObjectName;
-use solar_core::table::IndexKey;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::condition;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Chart, TroubleKind};
 
 use super::{Finding, Severity};

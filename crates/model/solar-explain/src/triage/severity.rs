@@ -6,11 +6,11 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::Serialize;
 use solar_api::conditions::{chart_available, installed};
-use solar_core::cache::Cache;
-use solar_core::condition;
 use solar_core::release::{CachedRelease, ReleaseState};
-use solar_core::table::IndexKey;
-use solar_core::target::HoldReason;
+use solar_core::reporting::condition;
+use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::HoldReason;
 
 use crate::fleet::{Phase, counted};
 

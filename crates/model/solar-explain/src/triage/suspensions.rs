@@ -1,9 +1,9 @@
 //! Suspensions that keep a change from a cluster, and annotations that suspend nothing.
 
 use solar_api::names::SUSPEND_ANNOTATION;
-use solar_core::cache::Cache;
 use solar_core::release::CachedRelease;
 use solar_core::rollout::target_name;
+use solar_core::store::cache::Cache;
 
 use super::{Finding, Severity};
 use crate::advice;

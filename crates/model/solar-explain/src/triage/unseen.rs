@@ -3,8 +3,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{deliverable, installed};
 use solar_core::release::QUOTES_FAILURE;
-use solar_core::table::IndexKey;
-use solar_core::target::REMOVAL_FOLLOWS;
+use solar_core::store::table::IndexKey;
+use solar_core::targets::REMOVAL_FOLLOWS;
 
 use super::{Finding, Severity};
 use crate::{Snapshot, advice, releases};

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
-use solar_core::object::ObjectName;
+use solar_core::naming::object::ObjectName;
+use solar_core::naming::selector;
 use solar_core::profile::{self, CachedProfile};
-use solar_core::selector;
-use solar_core::target::CachedTarget;
+use solar_core::targets::CachedTarget;
 
 use super::{Finding, Severity};
 use crate::{Snapshot, advice};

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 use solar_api::JsonObject;
-use solar_core::hash::sha256_hex;
+use solar_core::naming::hash::sha256_hex;
 
 use super::HASH_DIGITS;
 

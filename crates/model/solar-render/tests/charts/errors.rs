@@ -270,7 +270,7 @@ fn values_are_not_written_beyond_the_size_of_a_file() {
 fn noise(bytes: usize) -> serde_json::Map<String, serde_json::Value> {
     // Each hex digit has half a byte of information, and gzip needs a seventh more.
     let digits: String =
-        (0..bytes * 7 / 8 / 32).map(|n| solar_core::hash::sha256_hex(&n.to_be_bytes())).collect();
+        (0..bytes * 7 / 8 / 32).map(|n| solar_core::naming::hash::sha256_hex(&n.to_be_bytes())).collect();
     charts::object(json!({ "noise": digits }))
 }
 

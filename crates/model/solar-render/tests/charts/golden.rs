@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use solar_core::content::TEMPLATE_VERSION;
-use solar_core::hash::sha256_hex;
+use solar_core::charts::content::TEMPLATE_VERSION;
+use solar_core::naming::hash::sha256_hex;
 use solar_render::{
     ReleaseContent, RenderedChart, TargetKeys, read_bootstrap, read_release, render_bootstrap, render_release,
 };

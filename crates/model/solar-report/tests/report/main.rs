@@ -202,7 +202,7 @@ fn a_report_names_digests_and_versions_but_no_values() {
     let expected = json!({
         "bootstrapVersion": 7,
         "verifies": false,
-        "templateVersion": solar_core::content::TEMPLATE_VERSION,
+        "templateVersion": solar_core::charts::content::TEMPLATE_VERSION,
         "bootstrap": { "name": "bootstrap", "state": "Installed", "digest": digest('1') },
         "releases": [{
             "name": "web", "state": "Installing", "digest": digest('2'), "attemptedDigest": digest('9'),

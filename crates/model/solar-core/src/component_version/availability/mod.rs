@@ -1,7 +1,7 @@
 //! Checks whether the component descriptor of a ComponentVersion exists in its registry.
 //!
 //! [`subject`] finds the descriptor's address and [`next`] decides the actor's next step. [`judge`] turns the result of
-//! a check into the condition `Available`. [`next_time`](crate::schedule::next_time) schedules the checks, and
+//! a check into the condition `Available`. [`next_time`](crate::time::schedule::next_time) schedules the checks, and
 //! [`Turns`] decides which one starts next.
 
 mod subject;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::moment::Moment;
+use crate::time::moment::Moment;
 
 pub(crate) use subject::{DESCRIPTORS, split};
 pub use subject::{Subject, subject};

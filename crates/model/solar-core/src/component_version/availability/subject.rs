@@ -4,14 +4,14 @@ use std::str::FromStr as _;
 
 use oci_names::Digest;
 
-use crate::cache::Cache;
+use crate::access::hostname::Hostname;
 use crate::component::CachedComponent;
 use crate::component_version::CachedComponentVersion;
-use crate::hash::PayloadHash;
-use crate::hostname::Hostname;
-use crate::object::ObjectName;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 use crate::registry::serving;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 use super::table::Finding;
 

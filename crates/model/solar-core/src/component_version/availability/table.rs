@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::ComponentVersionStatus;
 use solar_api::conditions::available as reason;
 
-use crate::condition::{self, Status, Wanted};
+use crate::reporting::condition::{self, Status, Wanted};
 
 /// The result of a check, or why no check was possible. Texts are sentences for people.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::moment::Moment;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::time::moment::Moment;
 
 /// How long a runner is reserved for a host after its last check. The queue of a healthy host is mostly empty. Without
 /// a reservation its next check would wait until a slow host frees a runner.

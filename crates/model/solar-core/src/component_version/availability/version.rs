@@ -11,11 +11,11 @@ use super::table::{Finding, Judged, Missing, judge, missing};
 use super::turns::Lane;
 use super::{AvailabilityOptions, Now};
 use crate::component_version::CachedComponentVersion;
-use crate::condition;
-use crate::hash::PayloadHash;
-use crate::moment::Moment;
-use crate::schedule::next_time;
-use crate::summary::Summary;
+use crate::naming::hash::PayloadHash;
+use crate::reporting::condition;
+use crate::reporting::summary::Summary;
+use crate::time::moment::Moment;
+use crate::time::schedule::next_time;
 
 /// Checks that became due in this period before the process began to lead are repeated. The previous leader may have
 /// stopped before it finished them.

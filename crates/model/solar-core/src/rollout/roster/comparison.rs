@@ -1,16 +1,16 @@
 //! Compares what each Target has with the stable and the open revision.
 
 use super::{Roster, Way};
-use crate::cache::Cache;
 use crate::delivery::{Delivery, State};
-use crate::journal::Bookmark;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::rollout;
 use crate::rollout::change::Step;
 use crate::rollout::members::Position;
 use crate::rollout::reach::{Effect, Reach};
 use crate::rollout::untried::Fitness;
-use crate::target::CachedTarget;
+use crate::store::cache::Cache;
+use crate::store::journal::Bookmark;
+use crate::targets::CachedTarget;
 
 impl Roster {
     /// Begins to compare the Targets again if the stable or the open revision is another one.

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::cache::Cache;
 use crate::delivery::{Contact, Delivery};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::release_binding::CachedReleaseBinding;
 use crate::rollout::{self, Stage};
-use crate::table::IndexKey;
-use crate::target::CachedTarget;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 use crate::target_report::Silence;
+use crate::targets::CachedTarget;
 
 /// Returns why `target` cannot be given a revision now. A silent cluster would install it whenever it returns.
 pub(super) fn absence(

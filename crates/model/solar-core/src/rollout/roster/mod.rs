@@ -14,17 +14,17 @@ pub(crate) use self::membership::members;
 use self::membership::{absence, bindings, is_member};
 use super::reach::Reach;
 use super::suspended::Suspended;
-use crate::cache::Cache;
 use crate::delivery::{Checks, Contact, Count, Delivery, Seen, State};
-use crate::journal::Bookmark;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
 use crate::release::CachedRelease;
 use crate::rollout::members::{Members, Position};
 use crate::rollout::{self, Handed, Handout, Stages};
 use crate::rollout_check::Open;
-use crate::table::IndexKey;
-use crate::target::CachedTarget;
+use crate::store::cache::Cache;
+use crate::store::journal::Bookmark;
+use crate::store::table::IndexKey;
+use crate::targets::CachedTarget;
 
 /// The most revisions that the status counts.
 const MAX_REVISIONS: usize = 10;

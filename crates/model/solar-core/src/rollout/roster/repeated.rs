@@ -2,7 +2,7 @@
 
 use super::Roster;
 use crate::delivery::{Baseline, Delivery};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 impl Roster {
     /// Stores `delivery` if it changes no count, and returns it otherwise. The next update brings its stage up to date.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::super::change::Step;
 use super::super::reach::{Effect, Reach};
 use super::*;
-use crate::target::CachedTarget;
+use crate::targets::CachedTarget;
 
 /// Returns a revision from words: `KEY=VALUE`, `RING:KEY=VALUE` for an override, `KEY<SOURCE` for a value from the Target,
 /// `@TAG` for the chart, `NAME#NUMBER` for a variant that `build` has listed, and `slow` for a setting.

@@ -15,7 +15,7 @@ use super::members::{Members, Position};
 use super::untried::{Fitness, Presence};
 use super::*;
 use crate::delivery::{Checks, Seen, State};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::rollout::Roster;
 
 /// The stages `canary` and `rest`, with these further fields.

@@ -3,7 +3,7 @@
 use super::super::begin::{complete, withdraw};
 use super::changes::revision;
 use super::*;
-use crate::cache::Cache;
+use crate::store::cache::Cache;
 
 /// Follows the `steps`: revisions, `done`, `fails` for `undoAfter`, and the commands `undo`, `now` and `resume`. The first revision is
 /// stable. Returns whether the last one is withdrawn, and what it still has.

@@ -5,12 +5,12 @@ use std::collections::HashMap;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::condition::{self, Status, Wanted};
-use crate::event::NewEvent;
-use crate::moment::Moment;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::release_binding::CachedReleaseBinding;
-use crate::retry;
+use crate::reporting::condition::{self, Status, Wanted};
+use crate::reporting::event::NewEvent;
+use crate::time::moment::Moment;
+use crate::time::retry;
 
 /// The condition `Accepted` that a ReleaseBinding should have.
 #[derive(Clone, Debug, PartialEq, Eq)]

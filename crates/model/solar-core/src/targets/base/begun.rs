@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 
 /// The input of the charts that were begun since the last bootstrap chart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

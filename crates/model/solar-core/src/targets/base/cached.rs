@@ -8,14 +8,14 @@ use solar_api as api;
 
 use super::confirmation::Confirmation;
 use super::held::HoldReason;
-use crate::actor::ActorKind;
-use crate::hash::{PayloadHash, hash8};
-use crate::interner::Interner;
-use crate::layout;
-use crate::object::{Meta, ObjectName, annotation, creation_time};
-use crate::packed::Packed;
-use crate::payload::{Excess, Field};
-use crate::table::{CachedObject, IndexKey};
+use crate::charts::layout;
+use crate::charts::payload::{Excess, Field};
+use crate::naming::hash::{PayloadHash, hash8};
+use crate::naming::object::{Meta, ObjectName, annotation, creation_time};
+use crate::store::actor::ActorKind;
+use crate::store::interner::Interner;
+use crate::store::packed::Packed;
+use crate::store::table::{CachedObject, IndexKey};
 use crate::{rollout, target_report};
 
 /// The actors of Targets.
@@ -141,11 +141,15 @@ impl From<&api::Target> for CachedTarget {
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
             userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),
             excess: Excess::of(Field::Userdata, target.spec.userdata.as_ref()),
-            memory: crate::footprint::to_process(&target.spec.userdata),
+            memory: crate::store::footprint::to_process(&target.spec.userdata),
             suspended: suspension.as_deref() == Some("true"),
             has_wrong_suspension: !matches!(suspension.as_deref(), None | Some("true" | "false")),
             suspend_reason: annotation(&target.metadata, api::names::SUSPEND_REASON_ANNOTATION).map(|it| {
-                crate::condition::fit_text(&crate::escape::line(&it), crate::condition::MAX_NOTE).into()
+                crate::reporting::condition::fit_text(
+                    &crate::reporting::escape::line(&it),
+                    crate::reporting::condition::MAX_NOTE,
+                )
+                .into()
             }),
             reconcile_request: annotation(&target.metadata, api::names::RECONCILE_ANNOTATION),
             render_request: annotation(&target.metadata, api::names::RENDER_REQUEST_ANNOTATION),

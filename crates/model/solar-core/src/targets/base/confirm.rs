@@ -7,13 +7,13 @@ use std::sync::Arc;
 use solar_api as api;
 
 use super::cached::CachedTarget;
-use crate::cache::Cache;
-use crate::grant;
-use crate::layout;
-use crate::object::{ControllerRef, ObjectName};
+use crate::charts::layout;
+use crate::naming::object::{ControllerRef, ObjectName};
 use crate::registry_binding::CachedRegistryBinding;
+use crate::relations::grant;
 use crate::release_binding::CachedReleaseBinding;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 /// Why a workload without a binding may still be wanted.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,9 +7,9 @@ use solar_api::names::REMOVAL_ANNOTATION_PREFIX;
 
 use super::cached::CachedTarget;
 use super::noticed;
-use crate::hash::hash8;
-use crate::identity::Identity;
-use crate::object::Meta;
+use crate::naming::hash::hash8;
+use crate::naming::identity::Identity;
+use crate::naming::object::Meta;
 
 /// A person has confirmed that a workload may leave a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,15 +50,18 @@ impl Confirmation {
         let [target, version, identity] = value.split_whitespace().collect::<Vec<_>>()[..] else {
             return None;
         };
-        let version =
-            version.parse().ok().filter(|it| (0..=crate::layout::MAX_BOOTSTRAP_VERSION).contains(it))?;
+        let version = version
+            .parse()
+            .ok()
+            .filter(|it| (0..=crate::charts::layout::MAX_BOOTSTRAP_VERSION).contains(it))?;
         let is_valid = Self::is_identity(identity);
         is_valid.then(|| Self { target: target.into(), version, identity: identity.into() })
     }
 
     /// Returns whether `text` is an identity that a record can contain.
     pub fn is_identity(text: &str) -> bool {
-        text.len() <= 1_024 && Identity::parse(text).is_some_and(|it| crate::resolver::is_dns_label(it.name))
+        text.len() <= 1_024
+            && Identity::parse(text).is_some_and(|it| crate::relations::resolver::is_dns_label(it.name))
     }
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::plan::TargetStep;
-use crate::condition::{self, MAX_NOTE};
-use crate::event::NewEvent;
+use crate::reporting::condition::{self, MAX_NOTE};
+use crate::reporting::event::NewEvent;
 
 const UPDATED: &str = "Updated";
 pub(crate) const NAME_COLLISION: &str = "NameCollision";

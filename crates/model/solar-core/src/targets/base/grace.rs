@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use crate::moment::Moment;
+use crate::time::moment::Moment;
 
 /// Returns the rest of a grace period that began `at`, by the wall clock. A beginning in the future means that the clock was
 /// set back, so the whole period is left.

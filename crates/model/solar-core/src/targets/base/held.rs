@@ -7,9 +7,9 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api as api;
 
-use crate::condition::{MAX_NOTE, fit_text};
 use crate::delivery::State;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::reporting::condition::{MAX_NOTE, fit_text};
 
 /// The number of held Releases whose messages the status has room for.
 const MAX_MESSAGES: usize = 20;

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use solar_api::conditions::render_task as reason;
 use solar_api::{JsonObject, RenderTaskType};
 
-use crate::condition;
-use crate::identity::Workload;
-use crate::layout;
+use crate::charts::layout;
+use crate::naming::identity::Workload;
 use crate::render_task::{self, CachedRenderTask, InstalledRelease, RemovedRelease};
+use crate::reporting::condition;
 
 /// The workloads that a cluster may run.
 #[derive(Clone, Debug, PartialEq, Eq)]

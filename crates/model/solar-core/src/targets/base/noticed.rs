@@ -3,7 +3,7 @@
 use solar_api::NoticedRestore;
 
 use super::cached::CachedTarget;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// Returns the item of `restore` in the stored status of `target`, unless it is over.
 pub(crate) fn open_in(target: &CachedTarget, restore: &ObjectName) -> Option<NoticedRestore> {

@@ -11,13 +11,13 @@ use solar_api::RenderTaskType;
 use super::events;
 use super::plan::TargetStep;
 use super::view::View;
-use crate::cache::Cache;
-use crate::coordinates::Coordinates;
-use crate::layout;
-use crate::object::{ControllerRef, ObjectName, OwnerKind};
+use crate::charts::coordinates::Coordinates;
+use crate::charts::layout;
+use crate::naming::object::{ControllerRef, ObjectName, OwnerKind};
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
-use crate::table::IndexKey;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
 
 const KIND: &str = "Target";
 

@@ -12,15 +12,15 @@ use super::acceptance::Acceptance;
 use super::begun::Begun;
 use super::confirm::KnownBindings;
 use super::installation::{Installation, Known};
-use crate::backoff::FailedCheck;
-use crate::coordinates::Coordinates;
+use crate::access::pull_access::PullAccess;
+use crate::charts::coordinates::Coordinates;
 use crate::delivery::Delivery;
-use crate::event::NewEvent;
-use crate::hash::PayloadHash;
-use crate::object::{ObjectName, Revision};
-use crate::pull_access::PullAccess;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::{ObjectName, Revision};
+use crate::relations::share::Share;
 use crate::render_binding::Replaced;
-use crate::share::Share;
+use crate::reporting::event::NewEvent;
+use crate::time::backoff::FailedCheck;
 
 /// Options for Targets, set once at start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -183,7 +183,7 @@ pub struct TargetPlan {
     pub steps: Vec<TargetStep>,
     /// The steps that mark and delete what the current charts have replaced.
     pub cleanup: Range<usize>,
-    /// Whether bookkeeping was left out for lack of [room](crate::target::Room).
+    /// Whether bookkeeping was left out for lack of [room](crate::targets::Room).
     pub has_postponed: bool,
     /// A postponed event, which is recorded when the `acceptances` are sent.
     pub with_verdicts: Option<NewEvent>,
@@ -328,7 +328,7 @@ pub struct NewReleaseTask {
     /// The revision of the Release's spec.
     pub release_revision: Revision,
     /// The ReleaseRevision that stands for the Release and the ComponentVersion, if there is a rollout.
-    pub stored: Option<Box<crate::object::Meta>>,
+    pub stored: Option<Box<crate::naming::object::Meta>>,
     /// The ComponentVersion with the resources.
     pub component_version: ObjectName,
     /// The revision of the ComponentVersion's spec.

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::cached::CachedTarget;
 use super::plan::Missing;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// How often a Target looks whether other Targets still hold a Release. The end of their hold does not wake it.
 pub(crate) const ASK_OTHERS_AFTER: Duration = Duration::from_mins(1);

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 use super::cached::CachedTarget;
 use super::plan::{TargetMemory, TargetOptions};
 use super::timers::Clock;
-use crate::cache::Cache;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::store::cache::Cache;
 use crate::target_report;
 
 /// The arguments of a decision.

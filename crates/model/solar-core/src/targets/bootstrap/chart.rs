@@ -6,29 +6,28 @@ use std::time::Duration;
 
 use solar_api as api;
 
-use crate::content;
-use crate::hash::PayloadHash;
-use crate::layout;
-use crate::names;
-use crate::object::ObjectName;
-use crate::payload::Excess;
+use crate::charts::payload::Excess;
+use crate::charts::{content, layout};
+use crate::naming::hash::PayloadHash;
+use crate::naming::names;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_task::{InstalledRelease, RemovedRelease};
-use crate::retry;
-use crate::target::base::begun::Begun;
-use crate::target::base::confirm::KnownBindings;
-use crate::target::base::events;
-use crate::target::base::installation::Installation;
-use crate::target::base::owned::Owned;
-use crate::target::base::plan::{AssignedVersion, NewBootstrapTask, TargetStep};
-use crate::target::base::view::View;
-use crate::target::charts::chart::{self, Chart, ChartProgress, ChartState};
-use crate::target::charts::release_charts::{self, ReleaseCharts};
-use crate::target::charts::version::{self, Version};
-use crate::target::next::next_chart::NextChart;
-use crate::target::next::wait::Wait;
-use crate::target::past::Past;
-use crate::target::wanted::releases::Releases;
+use crate::targets::base::begun::Begun;
+use crate::targets::base::confirm::KnownBindings;
+use crate::targets::base::events;
+use crate::targets::base::installation::Installation;
+use crate::targets::base::owned::Owned;
+use crate::targets::base::plan::{AssignedVersion, NewBootstrapTask, TargetStep};
+use crate::targets::base::view::View;
+use crate::targets::charts::chart::{self, Chart, ChartProgress, ChartState};
+use crate::targets::charts::release_charts::{self, ReleaseCharts};
+use crate::targets::charts::version::{self, Version};
+use crate::targets::next::next_chart::NextChart;
+use crate::targets::next::wait::Wait;
+use crate::targets::past::Past;
+use crate::targets::wanted::releases::Releases;
+use crate::time::retry;
 
 /// The state of the bootstrap chart.
 pub(crate) enum BootstrapState {

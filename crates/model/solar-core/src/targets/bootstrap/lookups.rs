@@ -6,24 +6,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use solar_api::BootstrapRelease;
 use solar_api::conditions::accepted;
 
-use crate::condition::{self, Status};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::profile::{self, CachedProfile};
 use crate::reference_grant::limits;
 use crate::registry::CachedRegistry;
 use crate::release::changes;
 use crate::render_task::InstalledRelease;
-use crate::table::IndexKey;
-use crate::target::base::confirm::{self, StillBound};
-use crate::target::base::view::View;
-use crate::target::charts::release_charts::{ReleaseChart, ReleaseCharts};
-use crate::target::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
-use crate::target::next::limit::LEAVING;
-use crate::target::past::history;
-use crate::target::wanted::releases::{BoundRelease, Releases};
-use crate::target::wanted::unaccepted::Names;
-use crate::target::wanted::{baseline, rivals};
+use crate::reporting::condition::{self, Status};
+use crate::store::table::IndexKey;
 use crate::target_report::{Observation, last_observation};
+use crate::targets::base::confirm::{self, StillBound};
+use crate::targets::base::view::View;
+use crate::targets::charts::release_charts::{ReleaseChart, ReleaseCharts};
+use crate::targets::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
+use crate::targets::next::limit::LEAVING;
+use crate::targets::past::history;
+use crate::targets::wanted::releases::{BoundRelease, Releases};
+use crate::targets::wanted::unaccepted::Names;
+use crate::targets::wanted::{baseline, rivals};
 use crate::{rollout, rollout_check};
 
 pub(super) struct Lookups<'a> {

@@ -14,24 +14,24 @@ use std::time::Duration;
 use solar_api::{NoticedRestore, TargetValues};
 
 use self::lookups::Lookups;
-use crate::hash::{ContentHash, PayloadHash};
+use crate::naming::hash::{ContentHash, PayloadHash};
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
 use crate::rollout;
-use crate::target::base::held::Cause;
-use crate::target::base::plan::Question;
-use crate::target::base::timers::{ASK_OTHERS_AFTER, Timers};
-use crate::target::base::view::View;
-use crate::target::charts::release_charts::{ReleaseChart, ReleaseCharts};
-use crate::target::next::facts::Facts;
-use crate::target::next::next_chart::{self, NextChart};
-use crate::target::next::slot::{self, AcceptedRelease, Likeness};
-use crate::target::past::Past;
-use crate::target::wanted::baseline;
-use crate::target::wanted::identities::Hold;
-use crate::target::wanted::releases::{BoundRelease, Releases};
-use crate::target::wanted::target_values::{self, Checked, Checks};
-use crate::target::wanted::workloads::Workloads;
+use crate::targets::base::held::Cause;
+use crate::targets::base::plan::Question;
+use crate::targets::base::timers::{ASK_OTHERS_AFTER, Timers};
+use crate::targets::base::view::View;
+use crate::targets::charts::release_charts::{ReleaseChart, ReleaseCharts};
+use crate::targets::next::facts::Facts;
+use crate::targets::next::next_chart::{self, NextChart};
+use crate::targets::next::slot::{self, AcceptedRelease, Likeness};
+use crate::targets::past::Past;
+use crate::targets::wanted::baseline;
+use crate::targets::wanted::identities::Hold;
+use crate::targets::wanted::releases::{BoundRelease, Releases};
+use crate::targets::wanted::target_values::{self, Checked, Checks};
+use crate::targets::wanted::workloads::Workloads;
 
 /// The result of the rules, and what the actor has to do for it.
 pub(crate) struct Decided {

@@ -7,20 +7,20 @@ use jiff::Timestamp;
 use solar_api::RenderTaskType;
 use solar_api::conditions::render_task as reason;
 
-use crate::condition;
-use crate::coordinates::Coordinates;
-use crate::hash::PayloadHash;
-use crate::layout;
-use crate::memo::{LARGEST_INPUT, Memo};
-use crate::names;
-use crate::object::ObjectName;
+use crate::charts::coordinates::Coordinates;
+use crate::charts::layout;
+use crate::naming::hash::PayloadHash;
+use crate::naming::names;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::{self, CachedRenderTask};
-use crate::retry;
-use crate::target::base::owned::{self, Owned};
-use crate::target::base::plan::{BindAnswer, BindRequest, TargetStep};
-use crate::target::base::view::View;
+use crate::reporting::condition;
+use crate::store::memo::{LARGEST_INPUT, Memo};
+use crate::targets::base::owned::{self, Owned};
+use crate::targets::base::plan::{BindAnswer, BindRequest, TargetStep};
+use crate::targets::base::view::View;
+use crate::time::retry;
 
 /// A chart that the Target needs.
 #[derive(Clone)]

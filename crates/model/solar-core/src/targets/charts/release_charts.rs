@@ -8,28 +8,28 @@ use std::time::Duration;
 use solar_api as api;
 
 use super::chart::{self, Chart, ChartProgress, ChartState};
-use crate::content::ReleaseContent;
-use crate::coordinates::Coordinates;
-use crate::hash::{ContentHash, PayloadHash};
-use crate::hostname::{host_of, is_within};
-use crate::layout;
-use crate::memo::Memo;
-use crate::names;
-use crate::object::ObjectName;
-use crate::pull_access::PullAccess;
-use crate::pull_secret::{Ineffective, PullSecrets};
+use crate::access::hostname::{host_of, is_within};
+use crate::access::pull_access::PullAccess;
+use crate::access::pull_secret::{Ineffective, PullSecrets};
+use crate::charts::content::ReleaseContent;
+use crate::charts::coordinates::Coordinates;
+use crate::charts::layout;
+use crate::naming::hash::{ContentHash, PayloadHash};
+use crate::naming::names;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::release::CachedRelease;
 use crate::render_task::CachedRenderTask;
-use crate::table::IndexKey;
-use crate::target::base::begun::Begun;
-use crate::target::base::held::{Cause, Held};
-use crate::target::base::owned::{self, Owned};
-use crate::target::base::plan::{Missing, NewReleaseTask, TargetStep};
-use crate::target::base::view::View;
-use crate::target::wanted::identities::Assigned;
-use crate::target::wanted::releases::{BoundRelease, Releases};
-use crate::target::wanted::workloads::Workloads;
+use crate::store::memo::Memo;
+use crate::store::table::IndexKey;
+use crate::targets::base::begun::Begun;
+use crate::targets::base::held::{Cause, Held};
+use crate::targets::base::owned::{self, Owned};
+use crate::targets::base::plan::{Missing, NewReleaseTask, TargetStep};
+use crate::targets::base::view::View;
+use crate::targets::wanted::identities::Assigned;
+use crate::targets::wanted::releases::{BoundRelease, Releases};
+use crate::targets::wanted::workloads::Workloads;
 
 /// The chart of a release.
 pub(crate) struct ReleaseChart {
@@ -168,7 +168,7 @@ impl ReleaseChart {
     pub(crate) fn settings_hash(&self) -> String {
         static HASHES: Memo<[Option<PayloadHash>; 2], String> = Memo::new();
         HASHES.of(self.settings, |hashes| {
-            crate::hash::hash8(&hashes.iter().flatten().map(|it| it.to_hex()).collect::<String>())
+            crate::naming::hash::hash8(&hashes.iter().flatten().map(|it| it.to_hex()).collect::<String>())
         })
     }
 

@@ -2,11 +2,12 @@
 
 use solar_api as api;
 
-use crate::coordinates::Coordinates;
-use crate::object::ObjectName;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::plan::{NewBootstrapTask, NewReleaseTask};
-use crate::{content, hostname, values};
+use crate::access::hostname;
+use crate::charts::coordinates::Coordinates;
+use crate::charts::{content, values};
+use crate::naming::object::ObjectName;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::plan::{NewBootstrapTask, NewReleaseTask};
 
 /// An object has changed since the decision, so the task cannot be created. The change wakes the Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,7 +61,7 @@ pub fn bootstrap_task(
     userdata: api::JsonObject,
     plain_http: bool,
 ) -> Result<api::RenderTaskSpec, OutdatedInput> {
-    if crate::hash::PayloadHash::of_object(Some(&userdata)) != target.userdata {
+    if crate::naming::hash::PayloadHash::of_object(Some(&userdata)) != target.userdata {
         return Err(OutdatedInput(target.meta.name.clone()));
     }
     let config = api::BootstrapConfig {

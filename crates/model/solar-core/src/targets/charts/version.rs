@@ -8,18 +8,18 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use solar_api::RenderTaskType;
 
-use crate::cache::Cache;
-use crate::hash::PayloadHash;
-use crate::layout::{self, MAX_BOOTSTRAP_VERSION};
-use crate::object::ObjectName;
+use crate::charts::layout::{self, MAX_BOOTSTRAP_VERSION};
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_artifact::CachedRenderArtifact;
-use crate::table::IndexKey;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::owned::Owned;
-use crate::target::base::plan::{AssignedVersion, BindAnswer};
-use crate::target::base::view::View;
-use crate::target::past::provenance::Provenance;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::owned::Owned;
+use crate::targets::base::plan::{AssignedVersion, BindAnswer};
+use crate::targets::base::view::View;
+use crate::targets::past::provenance::Provenance;
 
 /// The version for an input.
 pub(crate) enum Version {

@@ -5,7 +5,7 @@ use solar_api::NoticedRestore;
 
 use super::facts::Facts;
 use super::outcome::Bound;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, RemovedRelease};
 
 /// Returns whether a restore may be the reason why the workload of `entry` would leave. `winner` is the Release to which it gives

@@ -10,13 +10,13 @@ use super::limit::{self, Verdict};
 use super::outcome::Bound;
 use super::slot::{Binding, Slot};
 use super::{backups, doubts, kept_kinds};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
+use crate::relations::share::Share;
 use crate::render_task::InstalledRelease;
-use crate::retry;
-use crate::share::Share;
-use crate::target::base::held::{Cause, HoldReason, REMOVAL_FOLLOWS};
-use crate::target::base::plan::Missing;
-use crate::target::base::timers::Timers;
+use crate::targets::base::held::{Cause, HoldReason, REMOVAL_FOLLOWS};
+use crate::targets::base::plan::Missing;
+use crate::targets::base::timers::Timers;
+use crate::time::retry;
 
 /// A removal waits at most this many removal delays for later ones, with which it would share a chart.
 const MAX_DELAYS: u32 = 5;

@@ -3,7 +3,7 @@
 use super::facts::Facts;
 use super::outcome::Bound;
 use crate::render_task::InstalledRelease;
-use crate::target::base::held::Cause;
+use crate::targets::base::held::Cause;
 
 /// Returns the first doubt about the removal of `entry`.
 pub(super) fn about(

@@ -12,10 +12,10 @@ use super::facts::Facts;
 use super::outcome::{Bound, Outcome};
 use super::removal::Removals;
 use super::{backups, kept_kinds, later};
-use crate::fit::fit;
-use crate::object::ObjectName;
+use crate::naming::fit::fit;
+use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
-use crate::target::wanted::namespace_labels;
+use crate::targets::wanted::namespace_labels;
 
 /// An entry that is copied from the last chart.
 struct Carried<'a> {

@@ -5,8 +5,8 @@ use super::departure::Departure;
 use super::facts::Facts;
 use super::outcome::{Bound, Outcome};
 use super::slot::AcceptedRelease;
-use crate::object::ObjectName;
-use crate::target::base::held::Cause;
+use crate::naming::object::ObjectName;
+use crate::targets::base::held::Cause;
 
 /// A workload that stays, although the Target does not accept its Release.
 #[derive(Clone, Copy, Debug)]

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use solar_api::{BootstrapRelease, RolloutStatus};
 
 use super::slot::{Binding, Slot};
-use crate::layout;
-use crate::object::ObjectName;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
+use crate::relations::share::Share;
 use crate::render_task::InstalledRelease;
-use crate::share::Share;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::confirm::StillBound;
-use crate::target::base::timers::Clock;
-use crate::target::past::Past;
-use crate::target::wanted::unaccepted::Unaccepted;
 use crate::target_report::Observation;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::confirm::StillBound;
+use crate::targets::base::timers::Clock;
+use crate::targets::past::Past;
+use crate::targets::wanted::unaccepted::Unaccepted;
 
 /// The input of the rules.
 pub(crate) struct Facts<'a> {

@@ -6,10 +6,10 @@ use super::departure::{self, Departure};
 use super::facts::Facts;
 use super::limit;
 use super::outcome::{Bound, Outcome};
-use crate::object::ObjectName;
-use crate::retry;
-use crate::target::base::held::{Cause, Held};
-use crate::target::base::timers::Timers;
+use crate::naming::object::ObjectName;
+use crate::targets::base::held::{Cause, Held};
+use crate::targets::base::timers::Timers;
+use crate::time::retry;
 
 pub(super) fn list(
     facts: &Facts<'_>,

@@ -3,10 +3,10 @@
 use solar_api::{BootstrapRelease, ChartState, HelmSettings};
 
 use super::facts::Facts;
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, overlooks_kinds};
-use crate::target::base::held::Cause;
+use crate::targets::base::held::Cause;
 
 /// A reporter for an earlier template says `Installed` even if Flux has given up the upgrade for the kinds.
 const FIRST_TEMPLATE: u8 = 6;

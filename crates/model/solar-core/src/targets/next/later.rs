@@ -4,9 +4,9 @@
 use super::facts::{Changes, Facts};
 use super::outcome::{Bound, Outcome};
 use super::slot::Likeness;
-use crate::object::ObjectName;
-use crate::target::base::held::Cause;
-use crate::target::base::timers::{ASK_OTHERS_AFTER, Timers};
+use crate::naming::object::ObjectName;
+use crate::targets::base::held::Cause;
+use crate::targets::base::timers::{ASK_OTHERS_AFTER, Timers};
 
 /// What has happened to a Release since the restore.
 #[derive(Clone, Copy)]

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::outcome::{Bound, Outcome};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, Presence};
 use crate::rollout;
-use crate::target::base::held::Cause;
-use crate::target::wanted::identities::Hold;
+use crate::targets::base::held::Cause;
+use crate::targets::wanted::identities::Hold;
 
 /// Adds holds until no further one follows from them.
 pub(super) fn spread_holds(facts: &Facts<'_>, all: &mut [Bound<'_>]) {

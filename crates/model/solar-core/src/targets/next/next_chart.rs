@@ -12,9 +12,9 @@ use super::outcome::{self, Bound, Outcome};
 use super::removal::{self, Removals};
 use super::wait::{self, Wait};
 use super::{backups, exclusion, holds, later, neighbours, records, successors};
-use crate::object::ObjectName;
-use crate::target::base::held::Held;
-use crate::target::base::timers::Timers;
+use crate::naming::object::ObjectName;
+use crate::targets::base::held::Held;
+use crate::targets::base::timers::Timers;
 
 /// The next bootstrap chart.
 pub(crate) struct NextChart {

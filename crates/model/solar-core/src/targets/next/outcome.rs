@@ -2,15 +2,15 @@
 
 use super::facts::Facts;
 use super::slot::{AcceptedRelease, Binding, Slot};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, Presence};
 use crate::rollout;
-use crate::target::base::held::Cause;
-use crate::target::base::plan::Missing;
-use crate::target::base::timers::Timers;
-use crate::target::charts::chart::ChartProgress;
-use crate::target::wanted::target_values::Checked;
-use crate::target::wanted::unaccepted::{Standing, Unaccepted};
+use crate::targets::base::held::Cause;
+use crate::targets::base::plan::Missing;
+use crate::targets::base::timers::Timers;
+use crate::targets::charts::chart::ChartProgress;
+use crate::targets::wanted::target_values::Checked;
+use crate::targets::wanted::unaccepted::{Standing, Unaccepted};
 
 /// What the next chart does with a bound Release.
 #[derive(Clone, Debug, PartialEq, Eq)]

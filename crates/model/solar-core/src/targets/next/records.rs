@@ -6,9 +6,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::RemovalRecord;
 
 use super::facts::Facts;
-use crate::identity::Identity;
+use crate::naming::identity::Identity;
 use crate::render_task::{InstalledRelease, RemovedRelease};
-use crate::target::base::confirmation::Confirmation;
+use crate::targets::base::confirmation::Confirmation;
 
 /// The number of records that a chart keeps without a further reason.
 const KEPT: usize = 200;

@@ -11,11 +11,11 @@ use solar_api::{BootstrapRelease, Removal, RemovalStep};
 
 use super::departure::Departure;
 use super::facts::Facts;
-use crate::identity::Identity;
+use crate::naming::identity::Identity;
 use crate::render_task::InstalledRelease;
-use crate::target::base::plan::Missing;
-use crate::target::base::timers::Timers;
 use crate::target_report::Observation;
+use crate::targets::base::plan::Missing;
+use crate::targets::base::timers::Timers;
 
 /// The names of the HelmReleases of workloads, by unique name.
 type Dependents = BTreeMap<String, String>;

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use solar_api::{Dependency, TargetValues};
 
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, Presence};
-use crate::target::base::held::Cause;
-use crate::target::charts::chart::ChartProgress;
-use crate::target::wanted::target_values::Checked;
-use crate::target::wanted::unaccepted::{Standing, Unaccepted};
+use crate::targets::base::held::Cause;
+use crate::targets::charts::chart::ChartProgress;
+use crate::targets::wanted::target_values::Checked;
+use crate::targets::wanted::unaccepted::{Standing, Unaccepted};
 
 /// A workload that is bound to the Target, or that its cluster may run.
 pub(crate) struct Slot<'a> {

@@ -6,9 +6,9 @@ use super::facts::Facts;
 use super::outcome::{Bound, Outcome};
 use super::slot::AcceptedRelease;
 use crate::render_task::{InstalledRelease, Presence};
-use crate::target::base::held::Cause;
-use crate::target::base::plan::Missing;
-use crate::target::base::timers::Timers;
+use crate::targets::base::held::Cause;
+use crate::targets::base::plan::Missing;
+use crate::targets::base::timers::Timers;
 
 pub(super) fn delay(facts: &Facts<'_>, bound: &mut [Bound<'_>], timers: &mut Timers) {
     for position in 0..bound.len() {

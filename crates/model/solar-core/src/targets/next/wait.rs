@@ -5,12 +5,12 @@ use super::departure::Departure;
 use super::entries::Entries;
 use super::facts::Facts;
 use super::outcome::{Bound, Outcome};
-use crate::object::ObjectName;
-use crate::target::base::held::Cause;
-use crate::target::base::plan::Missing;
-use crate::target::base::timers::Timers;
-use crate::target::wanted::identities::{self, Hold};
-use crate::target::wanted::workloads;
+use crate::naming::object::ObjectName;
+use crate::targets::base::held::Cause;
+use crate::targets::base::plan::Missing;
+use crate::targets::base::timers::Timers;
+use crate::targets::wanted::identities::{self, Hold};
+use crate::targets::wanted::workloads;
 
 /// Why a Target makes no chart.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::{predecessors, provenance};
-use crate::cache::Cache;
-use crate::layout;
-use crate::object::ObjectName;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
-use crate::table::IndexKey;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::held::HoldReason;
-use crate::target::base::installation::{Installation, Known};
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::held::HoldReason;
+use crate::targets::base::installation::{Installation, Known};
 
 /// The bootstrap charts of one Target name in a registry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,7 +31,7 @@ pub struct HistoryLookUp {
     pub address: Box<str>,
     /// The former names of the Target. The result does not count for other ones.
     pub former_names: Box<[ObjectName]>,
-    /// The highest version, as in [`TargetMemory::history`](crate::target::TargetMemory::history).
+    /// The highest version, as in [`TargetMemory::history`](crate::targets::TargetMemory::history).
     pub highest: i64,
     /// What the cluster runs.
     pub known: Known,

@@ -21,11 +21,11 @@ use std::sync::Arc;
 use solar_api::conditions::render_task::JOB_SUCCEEDED;
 
 use self::provenance::Provenance;
-use crate::condition;
 use crate::render_task::{CachedRenderTask, InstalledRelease, Presence, RemovedRelease};
-use crate::target::base::installation::{Installation, version_of};
-use crate::target::base::owned::{self, Owned};
-use crate::target::base::view::View;
+use crate::reporting::condition;
+use crate::targets::base::installation::{Installation, version_of};
+use crate::targets::base::owned::{self, Owned};
+use crate::targets::base::view::View;
 
 /// What the earlier bootstrap charts of a Target contain. It is built once for each decision.
 ///

@@ -3,14 +3,14 @@
 use solar_api::RolloutPhase;
 
 use super::Past;
+use crate::charts::layout;
 use crate::delivery::Delivery;
-use crate::layout;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
 use crate::rollout;
-use crate::target::base::plan::TargetStep;
-use crate::target::base::view::View;
+use crate::targets::base::plan::TargetStep;
+use crate::targets::base::view::View;
 
 pub(crate) struct Precaution {
     look_up: TargetStep,

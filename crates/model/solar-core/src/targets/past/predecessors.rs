@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::layout;
-use crate::object::ObjectName;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
 use crate::render_task::CachedRenderTask;
-use crate::target::base::installation::Installation;
+use crate::targets::base::installation::Installation;
 
 /// Maximum number of deleted Targets that are remembered.
 const MAX_REMEMBERED: usize = 20_000;

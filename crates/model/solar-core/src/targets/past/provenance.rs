@@ -21,11 +21,11 @@
 use solar_api as api;
 
 use super::restores::Restores;
-use crate::layout;
+use crate::charts::layout;
 use crate::render_task::{CachedRenderTask, InstalledRelease, RemovedRelease};
-use crate::target::base::installation::{Installation, version_of};
-use crate::target::base::owned::Owned;
-use crate::target::base::view::View;
+use crate::targets::base::installation::{Installation, version_of};
+use crate::targets::base::owned::Owned;
+use crate::targets::base::view::View;
 
 /// What the actor knows about charts whose tasks are not in the cache.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

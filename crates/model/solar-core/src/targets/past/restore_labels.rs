@@ -12,14 +12,14 @@ use serde_json::{Map, Value, json};
 
 use super::restored::{RestoredKind, RestoredObject};
 use super::restores;
-use crate::actor::ActorKind;
-use crate::cache::Cache;
-use crate::object::{Meta, ObjectName, RESTORE_LABEL};
-use crate::table::IndexKey;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::confirmation::Confirmation;
-use crate::target::base::noticed::open_in;
-use crate::target::base::plan::TargetOptions;
+use crate::naming::object::{Meta, ObjectName, RESTORE_LABEL};
+use crate::store::actor::ActorKind;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::confirmation::Confirmation;
+use crate::targets::base::noticed::open_in;
+use crate::targets::base::plan::TargetOptions;
 
 /// The actors of restores. Each has the name of a restore, and the namespace of its objects.
 pub const RESTORE: ActorKind = ActorKind("Restore");

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::restore_labels::RESTORE;
-use crate::cache::Cache;
-use crate::object::{Meta, ObjectName};
-use crate::triggers::{Affected, add};
+use crate::naming::object::{Meta, ObjectName};
+use crate::store::cache::Cache;
+use crate::store::triggers::{Affected, add};
 
 /// The kinds that decide which workloads a Target runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

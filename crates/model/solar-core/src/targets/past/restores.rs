@@ -10,16 +10,16 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{NoticedRestore, TargetStatus};
 
-use crate::cache::Cache;
 use crate::profile::{self, CachedProfile};
 use crate::render_task::InstalledRelease;
-use crate::retry;
-use crate::table::IndexKey;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::noticed::second;
-use crate::target::base::plan::Missing;
-use crate::target::base::timers::Timers;
-use crate::target::base::view::View;
+use crate::store::cache::Cache;
+use crate::store::table::IndexKey;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::noticed::second;
+use crate::targets::base::plan::Missing;
+use crate::targets::base::timers::Timers;
+use crate::targets::base::view::View;
+use crate::time::retry;
 
 /// A stored time that is more than this many seconds ahead comes from a wrong clock.
 const MOST_SKEW: i64 = 3_600;

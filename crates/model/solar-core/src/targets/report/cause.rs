@@ -4,19 +4,19 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::ChartState as Reported;
 use solar_api::conditions::{bootstrap_ready, installed, ready, releases_rendered as reason};
 
-use crate::condition;
+use crate::access::hostname::{host_of, is_within};
+use crate::access::pull_secret::Ineffective;
 use crate::delivery::cause::{Cause, Object};
-use crate::hostname::{host_of, is_within};
-use crate::object::ObjectName;
-use crate::pull_secret::Ineffective;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
-use crate::table::IndexKey;
-use crate::target::base::held::Blame;
-use crate::target::base::view::View;
-use crate::target::bootstrap::chart::{BootstrapState, Parts};
-use crate::target::charts::chart::{ChartProgress, ChartState};
-use crate::target::next::wait::Wait;
-use crate::target::wanted::releases::Releases;
+use crate::reporting::condition;
+use crate::store::table::IndexKey;
+use crate::targets::base::held::Blame;
+use crate::targets::base::view::View;
+use crate::targets::bootstrap::chart::{BootstrapState, Parts};
+use crate::targets::charts::chart::{ChartProgress, ChartState};
+use crate::targets::next::wait::Wait;
+use crate::targets::wanted::releases::Releases;
 
 /// Returns the cause behind the new `conditions`.
 pub(crate) fn of(

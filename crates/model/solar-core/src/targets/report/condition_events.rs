@@ -6,15 +6,15 @@ use jiff::Timestamp;
 use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, installed, releases_rendered};
 
-use crate::condition::{self, Status};
-use crate::event::NewEvent;
-use crate::table::IndexKey;
-use crate::target::base::events::warning;
-use crate::target::base::held::HoldReason;
-use crate::target::base::plan::TargetStep;
-use crate::target::base::view::View;
-use crate::target::bootstrap::chart::BootstrapState;
-use crate::target::charts::chart::ChartProgress;
+use crate::reporting::condition::{self, Status};
+use crate::reporting::event::NewEvent;
+use crate::store::table::IndexKey;
+use crate::targets::base::events::warning;
+use crate::targets::base::held::HoldReason;
+use crate::targets::base::plan::TargetStep;
+use crate::targets::base::view::View;
+use crate::targets::bootstrap::chart::BootstrapState;
+use crate::targets::charts::chart::ChartProgress;
 
 const BOOTSTRAP_READY: &str = "BootstrapReady";
 const BOOTSTRAP_MOVED: &str = "BootstrapMoved";

@@ -6,22 +6,21 @@ use std::time::Duration;
 use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, registry_resolved, releases_rendered as reason};
 
-use crate::backoff;
-use crate::condition::{self, Status, Wanted};
-use crate::hash;
-use crate::layout::MAX_BOOTSTRAP_VERSION;
-use crate::object::ObjectName;
-use crate::retry;
-use crate::target::base::held::{Effect, Held, Shown};
-use crate::target::base::view::View;
-use crate::target::bootstrap::chart::BootstrapState;
-use crate::target::charts::chart::ChartProgress;
-use crate::target::charts::release_charts::{ReleaseChart, ReleaseCharts};
-use crate::target::next::next_chart::NextChart;
-use crate::target::next::wait::Wait;
-use crate::target::wanted::registry::RenderRegistry;
-use crate::target::wanted::releases::Releases;
-use crate::target::wanted::unaccepted::Standing;
+use crate::charts::layout::MAX_BOOTSTRAP_VERSION;
+use crate::naming::hash;
+use crate::naming::object::ObjectName;
+use crate::reporting::condition::{self, Status, Wanted};
+use crate::targets::base::held::{Effect, Held, Shown};
+use crate::targets::base::view::View;
+use crate::targets::bootstrap::chart::BootstrapState;
+use crate::targets::charts::chart::ChartProgress;
+use crate::targets::charts::release_charts::{ReleaseChart, ReleaseCharts};
+use crate::targets::next::next_chart::NextChart;
+use crate::targets::next::wait::Wait;
+use crate::targets::wanted::registry::RenderRegistry;
+use crate::targets::wanted::releases::Releases;
+use crate::targets::wanted::unaccepted::Standing;
+use crate::time::{backoff, retry};
 
 /// `ReleasesRendered`.
 pub(crate) struct ReleasesRendered {

@@ -12,24 +12,25 @@ use solar_api::conditions::{bootstrap_ready, ready, registry_resolved, token_exp
 use solar_api::{self as api, ChartState};
 
 use super::vanished::{self, Role};
-use crate::condition::{self, Status, Wanted};
 use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
-use crate::hash::PayloadHash;
-use crate::object::ObjectName;
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
-use crate::table::IndexKey;
-use crate::target::base::held::{self, Effect, HoldReason};
-use crate::target::base::owned::Owned;
-use crate::target::base::view::View;
-use crate::target::bootstrap::chart::{BootstrapState, Parts};
-use crate::target::charts::chart::ChartProgress;
-use crate::target::next::next_chart::NextChart;
-use crate::target::next::wait::Wait;
-use crate::target::past::Past;
-use crate::target::wanted::releases::{BoundRelease, Releases};
-use crate::target::wanted::unaccepted::Standing;
+use crate::reporting::condition::{self, Status, Wanted};
+use crate::rollout;
+use crate::store::table::IndexKey;
 use crate::target_report::{Chart, Contents, Silence, Trouble, TroubleKind, last_observation, standing};
-use crate::{retry, rollout};
+use crate::targets::base::held::{self, Effect, HoldReason};
+use crate::targets::base::owned::Owned;
+use crate::targets::base::view::View;
+use crate::targets::bootstrap::chart::{BootstrapState, Parts};
+use crate::targets::charts::chart::ChartProgress;
+use crate::targets::next::next_chart::NextChart;
+use crate::targets::next::wait::Wait;
+use crate::targets::past::Past;
+use crate::targets::wanted::releases::{BoundRelease, Releases};
+use crate::targets::wanted::unaccepted::Standing;
+use crate::time::retry;
 
 /// The report of a Target, beside its charts.
 pub(crate) struct Comparison<'a> {

@@ -10,19 +10,19 @@ use solar_api::conditions::{accepted, bootstrap_ready, ready, target_resolved};
 
 use super::installed::push_time;
 use super::vanished;
-use crate::cache::Cache;
-use crate::condition::{self, Status};
+use crate::charts::layout;
 use crate::delivery::{Baseline, Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
-use crate::hash::PayloadHash;
-use crate::layout;
+use crate::naming::hash::PayloadHash;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::CachedRenderTask;
+use crate::reporting::condition::{self, Status};
 use crate::rollout::id_in;
-use crate::table::{CachedObject as _, IndexKey};
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::held::{self, HoldReason};
+use crate::store::cache::Cache;
+use crate::store::table::{CachedObject as _, IndexKey};
 use crate::target_report::{last_observation, standing};
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::held::{self, HoldReason};
 
 /// Returns a delivery for each visible binding of `target`. If the reader may not see which content the Target has, the
 /// delivery has none, and is `Rendered`.

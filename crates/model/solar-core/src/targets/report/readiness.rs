@@ -7,9 +7,9 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{ready, releases_rendered, releases_resolved, summary};
 
-use crate::condition::{self, Status};
-use crate::object::ObjectName;
-use crate::target::base::cached::CachedTarget;
+use crate::naming::object::ObjectName;
+use crate::reporting::condition::{self, Status};
+use crate::targets::base::cached::CachedTarget;
 
 /// The reason for a Target without conditions.
 const NEW: &str = "New";

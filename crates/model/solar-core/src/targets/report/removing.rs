@@ -6,12 +6,12 @@ use solar_api::conditions::removing::{
 };
 use solar_api::names::CONFIRM_REMOVAL_ANNOTATION;
 
-use crate::condition::{self, Wanted};
-use crate::target::base::cached::confirmation;
-use crate::target::base::view::View;
-use crate::target::next::next_chart::NextChart;
-use crate::target::next::removal::Removals;
-use crate::target::past::Past;
+use crate::reporting::condition::{self, Wanted};
+use crate::targets::base::cached::confirmation;
+use crate::targets::base::view::View;
+use crate::targets::next::next_chart::NextChart;
+use crate::targets::next::removal::Removals;
+use crate::targets::past::Past;
 
 /// Returns the reason and the message of `Removing`. A confirmation ends all waits, so the message names every
 /// handover: a workload is lost if one is confirmed in error.

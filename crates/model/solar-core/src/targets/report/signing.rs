@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use solar_api as api;
 
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::events::warning;
-use crate::target::base::plan::{TargetPlan, TargetStep};
-use crate::target::base::view::View;
-use crate::target::past::Past;
-use crate::target::wanted::registry::RenderRegistry;
-use crate::target::wanted::releases::Releases;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::events::warning;
+use crate::targets::base::plan::{TargetPlan, TargetStep};
+use crate::targets::base::view::View;
+use crate::targets::past::Past;
+use crate::targets::wanted::registry::RenderRegistry;
+use crate::targets::wanted::releases::Releases;
 
 const UNPINNED_CHART_EVENT: &str = "UnpinnedChart";
 

@@ -5,20 +5,20 @@ use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, installed, ready};
 
 use super::{conditions, vanished};
-use crate::condition::{self, Status, Wanted};
-use crate::summary::Summary;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::held;
-use crate::target::base::held::HoldReason;
-use crate::target::base::owned::Owned;
-use crate::target::base::plan::TargetStep;
-use crate::target::base::view::View;
-use crate::target::bootstrap::chart::{BootstrapState, Parts};
-use crate::target::charts::chart::ChartProgress;
-use crate::target::charts::version;
-use crate::target::next::next_chart::NextChart;
-use crate::target::past::Past;
-use crate::target::wanted::registry::RenderRegistry;
+use crate::reporting::condition::{self, Status, Wanted};
+use crate::reporting::summary::Summary;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::held;
+use crate::targets::base::held::HoldReason;
+use crate::targets::base::owned::Owned;
+use crate::targets::base::plan::TargetStep;
+use crate::targets::base::view::View;
+use crate::targets::bootstrap::chart::{BootstrapState, Parts};
+use crate::targets::charts::chart::ChartProgress;
+use crate::targets::charts::version;
+use crate::targets::next::next_chart::NextChart;
+use crate::targets::past::Past;
+use crate::targets::wanted::registry::RenderRegistry;
 
 /// Returns the new status.
 pub(crate) fn of(

@@ -10,14 +10,14 @@ use super::rivals;
 use super::unaccepted::Names;
 use crate::delivery::Baseline;
 use crate::discovery::{self, Range};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::release::{CachedRelease, changes};
 use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::rollout::{self, blame};
-use crate::table::IndexKey;
-use crate::target::base::owned::newest_bootstrap;
-use crate::target::base::view::View;
-use crate::target::past::Past;
+use crate::store::table::IndexKey;
+use crate::targets::base::owned::newest_bootstrap;
+use crate::targets::base::view::View;
+use crate::targets::past::Past;
 
 /// How long other Targets have to say that a first revision would replace their workload.
 const FOR_TAKEOVERS: Duration = Duration::from_secs(5);

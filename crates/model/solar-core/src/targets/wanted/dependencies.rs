@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use solar_api::Dependency;
 
 use super::releases::BoundRelease;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 
 /// An accepted release.
 struct Node<'a> {

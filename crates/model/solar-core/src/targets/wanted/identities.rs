@@ -8,10 +8,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use solar_api::WorkloadSettings;
 
-use crate::fit::fit;
-use crate::identity::{FLUX_NAMESPACE, Identity, Workload, is_same_namespace};
-use crate::layout;
-use crate::object::ObjectName;
+use crate::charts::layout;
+use crate::naming::fit::fit;
+use crate::naming::identity::{FLUX_NAMESPACE, Identity, Workload, is_same_namespace};
+use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, RemovedRelease};
 
 /// The longest name in an identity.

@@ -9,8 +9,8 @@ use solar_api::BootstrapRelease;
 
 use super::identities::Hold;
 use super::releases::BoundRelease;
-use crate::identity::Identity;
-use crate::object::ObjectName;
+use crate::naming::identity::Identity;
+use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
 
 type Labels = BTreeMap<String, String>;

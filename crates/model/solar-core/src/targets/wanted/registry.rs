@@ -5,11 +5,11 @@ use std::sync::Arc;
 use solar_api::conditions::registry_resolved as reason;
 use solar_api::names::REGISTRY_REF_FINALIZER;
 
-use crate::condition::Wanted;
-use crate::grant;
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
-use crate::target::base::view::View;
+use crate::relations::grant;
+use crate::reporting::condition::Wanted;
+use crate::targets::base::view::View;
 
 /// The render registry.
 pub(crate) struct RenderRegistry {

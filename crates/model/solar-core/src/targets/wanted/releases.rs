@@ -10,25 +10,25 @@ use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 use super::identities::Assigned;
 use super::unaccepted::{self, Lack, Standing, Unaccepted};
 use super::{baseline, rivals};
+use crate::access::pull_secret::{self, PullSecrets};
+use crate::charts::layout;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::Wanted;
 use crate::delivery::Baseline;
-use crate::grant;
-use crate::hash::PayloadHash;
-use crate::layout;
-use crate::memo::Memo;
-use crate::object::ObjectName;
-use crate::pull_secret::{self, PullSecrets};
+use crate::naming::hash::PayloadHash;
+use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
+use crate::relations::grant;
+use crate::relations::resolver::{self, Candidate, FilterReason, Filtered};
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
-use crate::resolver::{self, Candidate, FilterReason, Filtered};
+use crate::reporting::condition::Wanted;
 use crate::rollout::{self, CachedRevision, CachedRollout};
-use crate::table::IndexKey;
-use crate::target::base::acceptance::Acceptance;
-use crate::target::base::owned::Owned;
-use crate::target::base::view::View;
-use crate::target::past::Past;
+use crate::store::memo::Memo;
+use crate::store::table::IndexKey;
+use crate::targets::base::acceptance::Acceptance;
+use crate::targets::base::owned::Owned;
+use crate::targets::base::view::View;
+use crate::targets::past::Past;
 
 /// A binding with its Release and ComponentVersion.
 #[derive(Clone)]

@@ -2,17 +2,17 @@
 
 use super::releases::{BoundRelease, repository};
 use super::unaccepted::Names;
-use crate::grant::allowed;
-use crate::identity::{Identity, Workload};
-use crate::object::ObjectName;
+use crate::naming::identity::{Identity, Workload};
+use crate::naming::object::ObjectName;
 use crate::profile::{self, BindingStep};
 use crate::reference_grant::limits;
+use crate::relations::grant::allowed;
+use crate::relations::resolver;
 use crate::release::CachedRelease;
-use crate::resolver;
-use crate::table::IndexKey;
-use crate::target::base::held::HoldReason;
-use crate::target::base::view::View;
-use crate::target::past::Past;
+use crate::store::table::IndexKey;
+use crate::targets::base::held::HoldReason;
+use crate::targets::base::view::View;
+use crate::targets::past::Past;
 
 /// The only field of a revision through which a Release can take the place of another.
 pub(crate) const HELM_RELEASE: &str = "spec.helm.releaseName";

@@ -2,10 +2,10 @@
 
 use solar_api::{JsonObject, TargetValues};
 
-use crate::hash::PayloadHash;
+use crate::charts::values;
+use crate::naming::hash::PayloadHash;
 use crate::render_task::InstalledRelease;
-use crate::target::base::view::View;
-use crate::values;
+use crate::targets::base::view::View;
 
 /// Whether a Target has the values.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,7 +31,7 @@ fn key(wanted: &TargetValues, userdata: PayloadHash) -> PayloadHash {
     PayloadHash::of(&(wanted, userdata.to_hex()))
 }
 
-/// Returns the results for [`TargetMemory::values`](crate::target::TargetMemory::values).
+/// Returns the results for [`TargetMemory::values`](crate::targets::TargetMemory::values).
 pub fn check_values(
     wanted: &[TargetValues],
     userdata: &JsonObject,

@@ -7,18 +7,18 @@ use solar_api::conditions::accepted;
 
 use super::releases::{BoundRelease, repository};
 use super::rivals;
-use crate::condition::Wanted;
-use crate::grant;
-use crate::identity::Identity;
-use crate::object::ObjectName;
+use crate::naming::identity::Identity;
+use crate::naming::object::ObjectName;
+use crate::relations::grant;
+use crate::relations::resolver::{FilterReason, Filtered};
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;
-use crate::resolver::{FilterReason, Filtered};
-use crate::target::base::held::Cause;
-use crate::target::base::owned::Owned;
-use crate::target::base::view::View;
-use crate::target::past::Past;
+use crate::reporting::condition::Wanted;
+use crate::targets::base::held::Cause;
+use crate::targets::base::owned::Owned;
+use crate::targets::base::view::View;
+use crate::targets::past::Past;
 
 /// What a binding lacks, in one sentence.
 pub(crate) enum Lack {

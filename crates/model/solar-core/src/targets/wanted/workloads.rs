@@ -6,15 +6,15 @@ use super::identities::{self, Assigned, Claim, Hold, Running};
 use super::releases::{BoundRelease, Releases, repository};
 use super::unaccepted::Standing;
 use super::{dependencies, namespace_labels};
-use crate::identity::Workload;
-use crate::object::ObjectName;
+use crate::naming::identity::Workload;
+use crate::naming::object::ObjectName;
+use crate::relations::resolver::FilterReason;
 use crate::render_task::Presence;
-use crate::resolver::FilterReason;
 use crate::rollout;
-use crate::table::IndexKey;
-use crate::target::base::cached::CachedTarget;
-use crate::target::base::view::View;
-use crate::target::past::Past;
+use crate::store::table::IndexKey;
+use crate::targets::base::cached::CachedTarget;
+use crate::targets::base::view::View;
+use crate::targets::past::Past;
 
 /// How many charts of a Release are asked for its Targets, and how many Targets of each.
 const SAMPLED_CHARTS: usize = 32;

@@ -475,7 +475,7 @@ fn a_dependent_waits_for_the_helm_release_and_the_stamp_of_its_dependency() {
         panic!("{dependent}")
     };
     assert_eq!(awaited["name"], dependency["metadata"]["name"]);
-    let identity = solar_core::identity::Identity::parse(&identity).expect("an identity");
+    let identity = solar_core::naming::identity::Identity::parse(&identity).expect("an identity");
     assert_eq!(awaited["name"], identity.workload_object(), "the controller computes the same name");
     let stamp =
         dependency["metadata"]["annotations"]["solar.opendefense.cloud/stamp"].as_str().expect("a stamp");
@@ -697,7 +697,8 @@ fn a_bootstrap_chart_is_refused_before_its_userdata_fills_helms_secret() {
             let release = config.input.releases.values().next().expect("a release").clone();
             config.input.releases =
                 (0..releases).map(|number| (format!("r{number}"), release.clone())).collect();
-            let field = |n: usize| (format!("k{n}"), solar_core::hash::sha256_hex(&n.to_be_bytes()).into());
+            let field =
+                |n: usize| (format!("k{n}"), solar_core::naming::hash::sha256_hex(&n.to_be_bytes()).into());
             config.input.userdata = (0..keys).map(field).collect();
             render_bootstrap(&config).ok()
         };

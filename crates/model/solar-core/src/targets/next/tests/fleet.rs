@@ -6,11 +6,11 @@ use serde_json::json;
 use solar_api::{BootstrapRelease, RolloutStatus};
 
 use super::scene::{DIGEST, KIND, NOW, Scene, Statement, parse, release_name};
-use crate::object::ObjectName;
+use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
-use crate::target::base::confirm::StillBound;
-use crate::target::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 use crate::target_report::Observation;
+use crate::targets::base::confirm::StillBound;
+use crate::targets::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 
 pub(super) struct FakeFleet<'a> {
     scene: &'a Scene<'a>,

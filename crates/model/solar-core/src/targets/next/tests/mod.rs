@@ -20,7 +20,7 @@ use std::fmt::Write as _;
 
 use self::scene::{NOW, Scene};
 use super::next_chart::NextChart;
-use crate::target::base::timers::Timers;
+use crate::targets::base::timers::Timers;
 
 fn decisions(next: &NextChart, _: &Timers) -> String {
     let mut words = Vec::new();

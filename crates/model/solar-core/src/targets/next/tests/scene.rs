@@ -32,25 +32,25 @@ use solar_api::names::{CONFIRM_REMOVAL_ANNOTATION, CREATED_BY_ANNOTATION, SUSPEN
 use solar_api::{self as api, Dependency, TargetValues};
 
 use super::fleet::FakeFleet;
-use crate::cache::Cache;
-use crate::layout;
-use crate::object::ObjectName;
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
 use crate::render_task::{CachedRenderTask, InstalledRelease, RemovedRelease};
-use crate::target::base::cached::{CachedTarget, confirmation};
-use crate::target::base::confirmation::Confirmation;
-use crate::target::base::held::Cause;
-use crate::target::base::installation::{Installation, Known};
-use crate::target::base::owned::Owned;
-use crate::target::base::plan::{Missing, TargetMemory, TargetOptions};
-use crate::target::base::timers::Timers;
-use crate::target::base::view::View;
-use crate::target::charts::chart::ChartProgress;
-use crate::target::next::facts::Facts;
-use crate::target::next::next_chart::{self, NextChart};
-use crate::target::next::slot::{self, AcceptedRelease, Likeness};
-use crate::target::past::Past;
-use crate::target::wanted::target_values::Checked;
-use crate::target::wanted::unaccepted::{Names, Standing, Unaccepted};
+use crate::store::cache::Cache;
+use crate::targets::base::cached::{CachedTarget, confirmation};
+use crate::targets::base::confirmation::Confirmation;
+use crate::targets::base::held::Cause;
+use crate::targets::base::installation::{Installation, Known};
+use crate::targets::base::owned::Owned;
+use crate::targets::base::plan::{Missing, TargetMemory, TargetOptions};
+use crate::targets::base::timers::Timers;
+use crate::targets::base::view::View;
+use crate::targets::charts::chart::ChartProgress;
+use crate::targets::next::facts::Facts;
+use crate::targets::next::next_chart::{self, NextChart};
+use crate::targets::next::slot::{self, AcceptedRelease, Likeness};
+use crate::targets::past::Past;
+use crate::targets::wanted::target_values::Checked;
+use crate::targets::wanted::unaccepted::{Names, Standing, Unaccepted};
 
 pub(super) const DIGEST: &str = "sha256:0000000000000000000000000000000000000000000000000000000000000000";
 /// What the option `kinds` puts into `helm.keep`.
