@@ -10,6 +10,7 @@ use oci_registry::{Endpoint, check_deletion};
 use solar_api::conditions::{registry_ready, summary};
 use solar_api::{Registry, RegistryStatus};
 use solar_core::access::credential::CredentialError;
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::delivery::cause::Cause;
 use solar_core::naming::object::ObjectName;
 use solar_core::registry::{
@@ -20,7 +21,6 @@ use solar_core::reporting::event::NewEvent;
 use solar_core::reporting::summary::observed_generation;
 use solar_core::store::actor::ActorKey;
 use solar_core::store::cache::Cache;
-use solar_core::time::backoff::FailedCheck;
 use tokio::time::error::Elapsed;
 
 use super::shared::access::{self, AccessError};

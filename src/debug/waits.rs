@@ -5,11 +5,11 @@ use object_actors::Snapshot;
 use serde::Serialize;
 use solar_core::naming::object::ObjectName;
 use solar_core::render_task::{CachedRenderTask, RENDER_TASK};
+use solar_core::reporting::wording::counted;
 use solar_core::store::actor::{ActorKey, ActorKind};
 use solar_core::targets::TARGET;
 use solar_explain::advice::{self, Advice};
 use solar_explain::{Cause, Explanation, Facts, Object, explain};
-use solar_terminal::counted;
 
 use super::actors::hang;
 use super::parts::Parts;

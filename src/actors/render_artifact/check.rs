@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use object_actors::Context;
 use oci_registry::{Digest, Endpoint, OciError, Reference, chart_layer, is_placeholder_manifest};
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::charts::layout;
 use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{CachedRenderArtifact, TagCheck};
@@ -13,7 +14,6 @@ use solar_core::store::actor::ActorKey;
 use solar_core::store::table::IndexKey;
 use solar_core::targets;
 use solar_core::targets::TARGET;
-use solar_core::time::backoff::FailedCheck;
 use solar_core::time::moment::Moment;
 use solar_core::time::schedule;
 

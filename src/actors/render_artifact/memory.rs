@@ -8,11 +8,11 @@ use std::time::Duration;
 use object_actors::Received;
 use oci_registry::{UntagOutcome, UntagProgress};
 use solar_api::StatusCause;
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{ArtifactMemory, TagCheck};
 use solar_core::reporting::condition::Wanted;
 use solar_core::store::actor::ActorKey;
-use solar_core::time::backoff::FailedCheck;
 use tokio::sync::watch;
 
 use crate::actors::shared::error::{CleanupFailure, ReconcileError};

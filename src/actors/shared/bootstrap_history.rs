@@ -6,6 +6,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use oci_registry::{Digest, Endpoint, MANIFEST_MEDIA_TYPE, Manifest, OciError, Reference, chart_layer};
 use solar_api::RenderTaskType;
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::access::host;
 use solar_core::charts::layout;
 use solar_core::naming::identity::Workload;
@@ -14,7 +15,6 @@ use solar_core::registry::CachedRegistry;
 use solar_core::render_task::InstalledRelease;
 use solar_core::store::table::IndexKey;
 use solar_core::targets::{self, CachedTarget, EarlierCharts, HistoryLookUp, Installation};
-use solar_core::time::backoff::FailedCheck;
 use solar_render::TargetKeys;
 use solar_render::limits::MAX_CHART;
 

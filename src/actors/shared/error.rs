@@ -9,13 +9,13 @@ use std::time::Duration;
 use object_actors::{Failure, Retry, Undelivered};
 use oci_registry::{OciError, UntagError};
 use solar_api::conditions::{available, oci_cleanup, registry_ready};
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::delivery::cause::Cause;
 use solar_core::naming::object::ObjectName;
 use solar_core::registry;
 use solar_core::render_artifact::CleanupProblem;
 use solar_core::render_task::{self, Fault, JobOutcome};
 use solar_core::store::actor::ActorKey;
-use solar_core::time::backoff::FailedCheck;
 use solar_core::time::retry;
 use thiserror::Error;
 

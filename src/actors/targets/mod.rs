@@ -14,6 +14,7 @@ use jiff::Timestamp;
 use object_actors::{Action, Context, Reconciler, Restore, Undelivered};
 use solar_api::names::{REGISTRY_REF_FINALIZER, TARGET_FINALIZER};
 use solar_api::{Registry, RenderBinding, RenderTask, Target};
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::delivery::Delivery;
 use solar_core::naming::object::ObjectName;
 use solar_core::release::RELEASE;
@@ -26,7 +27,6 @@ use solar_core::targets::{
     self, Acceptance, BindAnswer, CachedTarget, HistoryLookUp, Question, RecentAction, Room, TARGET,
     TargetPlan, TargetState, TargetStep,
 };
-use solar_core::time::backoff::FailedCheck;
 use solar_core::time::retry;
 
 use self::artifacts::{bind, mark_replaced, unbind};

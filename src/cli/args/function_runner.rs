@@ -9,7 +9,7 @@ use function_runner::{Address, FunctionRunnerClient, Options, OptionsError};
 use krm::FunctionRunner;
 use tokio::runtime::Handle;
 
-use crate::cli::controller::flags;
+use crate::cli::args::values::more_than_zero;
 
 /// Where functions run that are not built in.
 #[derive(Clone, Debug, Args)]
@@ -23,7 +23,7 @@ pub struct FunctionRunnerArgs {
         long,
         env = "SOLAR_FUNCTION_RUNNER_TIMEOUT",
         default_value = "1m",
-        value_parser = flags::more_than_zero,
+        value_parser = more_than_zero,
         value_name = "DURATION"
     )]
     pub function_runner_timeout: Duration,

@@ -3,3 +3,4 @@
 pub mod connection;
 pub mod function_runner;
 pub(super) mod registries;
+pub(super) mod values;

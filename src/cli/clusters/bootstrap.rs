@@ -20,9 +20,10 @@ use solar_core::reporting::condition;
 use solar_transfer::Mirror;
 use solar_transfer::certificates::stale_certificates;
 
+use super::yaml::quoted;
 use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection::{ConnectArgs, TargetArgs, reference};
-use crate::cli::clusters::agent::manifests::agent_manifests;
+use crate::cli::clusters::agent::manifests::{Agent, agent_manifests};
 use crate::cli::clusters::agent::options::AgentOptions;
 use crate::cli::clusters::trust;
 
@@ -60,6 +61,17 @@ pub struct BootstrapArgs {
     /// Which cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
+}
+
+impl BootstrapArgs {
+    fn of_agent(&self) -> Agent<'_> {
+        Agent {
+            namespace: &self.flux_namespace,
+            image: self.agent_image.as_deref(),
+            read_only: self.read_only,
+            options: &self.agent_options,
+        }
+    }
 }
 
 /// Accepts what Flux accepts as an interval.
@@ -189,11 +201,6 @@ spec:
 "#
     );
     text + &objects
-}
-
-/// Returns `text` as a JSON string, which is a valid YAML string, whatever it contains.
-pub(super) fn quoted(text: &str) -> String {
-    serde_json::Value::from(text).to_string()
 }
 
 /// Returns the fields of an OCIRepository for `pull`.
@@ -337,7 +344,7 @@ pub(super) async fn objects(
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
     let values = with_account(values, args.service_account.as_deref());
     let flux = manifests((name, target), &source, &registry, &secrets, needs, args) + &values;
-    let yaml = if args.agent { flux + &agent_manifests(name, args) } else { flux };
+    let yaml = if args.agent { flux + &agent_manifests(name, &args.of_agent()) } else { flux };
     let options = bound.iter().chain([&registry]).flat_map(|it| &it.pull).flat_map(|it| &it.options);
     let further = options.flat_map(|it| [&it.cert_secret_name, &it.proxy_secret_name]).flatten();
     let secrets = secrets.keys().map(|it| (*it).to_owned()).chain(further.map(ToString::to_string)).collect();

@@ -4,11 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 use solar_registries::Threads;
 use solar_review::helm::Helm;
 use solar_terminal::progress::size;
-use solar_terminal::{Cell, Terminal, counted, duration, table};
+use solar_terminal::{Cell, Terminal, duration, table};
 use solar_transfer::export::{Export, Options, Platform, Written};
 
 use crate::adapters::clock::Clock;

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use solar_core::access::hostname::Hostname;
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 use solar_registries::Threads;
-use solar_terminal::counted;
 use solar_terminal::progress::size;
 use solar_transfer::import::{Options, Site, push};
 

@@ -7,3 +7,4 @@ pub mod export;
 pub mod import;
 pub mod report;
 mod trust;
+mod yaml;

@@ -7,7 +7,7 @@ use solar_core::naming::object::is_domain_name;
 use solar_core::time::lease::LeaseTimes;
 use solar_fleet::LEASE;
 
-use crate::cli::controller::flags::{more_than_zero, namespace};
+use crate::cli::args::values::{more_than_zero, namespace};
 
 /// Flags for leader election.
 #[derive(Clone, Debug, Args)]

@@ -8,13 +8,13 @@ use std::time::Duration;
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use solar_core::naming::labels;
-use solar_core::naming::object::is_domain_name;
 use solar_core::relations::share::Share;
 use solar_terminal::duration;
 
 use crate::actors::root::kinds::{ALL, CONTROLLERS, Controller};
 use crate::actors::shared::app::Options;
 use crate::cli::args::function_runner::FunctionRunnerArgs;
+use crate::cli::args::values::{more_than_zero, namespace};
 use crate::http::address::ListenAddress;
 use crate::http::endpoints::{Port, Settings};
 use crate::http::tls::CertificateFiles;
@@ -345,27 +345,11 @@ fn address_or_off(text: &str) -> Result<ListenAddress, String> {
     if ["off", "0"].contains(&text) { Ok(ListenAddress::off()) } else { text.parse() }
 }
 
-pub(crate) fn more_than_zero(text: &str) -> Result<Duration, String> {
-    match duration(text)? {
-        Duration::ZERO => Err("it must be more than zero, such as 2s".to_owned()),
-        duration => Ok(duration),
-    }
-}
-
 /// Parses an interval between requests.
 fn a_second_or_more(text: &str) -> Result<Duration, String> {
     match duration(text)? {
         short if short < Duration::from_secs(1) => Err("it must be a second or more, such as 5m".to_owned()),
         duration => Ok(duration),
-    }
-}
-
-/// Parses the name of a namespace, which is a DNS label.
-pub(crate) fn namespace(text: &str) -> Result<String, String> {
-    if text.len() <= 63 && !text.contains('.') && is_domain_name(text) {
-        Ok(text.to_owned())
-    } else {
-        Err(format!("{text:?} is not a namespace: lower case letters, digits and -, at most 63 characters"))
     }
 }
 

@@ -12,11 +12,12 @@ use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
 use solar_build::{Access, Object, PlainHttp, Sources};
 use solar_core::access::hostname::Hostname;
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 use solar_plan::{Builder, Place};
 use solar_registries::Threads;
 use solar_terminal::interruption::interruptible;
-use solar_terminal::{counted, duration, warn, warning};
+use solar_terminal::{duration, warn, warning};
 use tokio_util::sync::CancellationToken;
 
 use super::build_push;

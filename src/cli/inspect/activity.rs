@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use clap::Args;
 use jiff::Timestamp;
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 use solar_fleet::activity::{Activity, Entry};
-use solar_terminal::{Cell, Color, Output, Terminal, age, counted, duration, table};
+use solar_terminal::{Cell, Color, Output, Terminal, age, duration, table};
 
 use crate::adapters::clock::Clock;
 use crate::cli::args::connection::{self, ConnectArgs};

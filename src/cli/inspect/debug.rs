@@ -16,7 +16,7 @@ use url::Url;
 
 use crate::adapters::kubernetes::{Cluster, Problem, certificates};
 use crate::cli::args::connection::{self, ConnectArgs};
-use crate::cli::controller::flags::more_than_zero;
+use crate::cli::args::values::more_than_zero;
 use crate::http::pages::VERSION_HEADER;
 
 /// Time limit for a page, besides the time that `--window` takes.

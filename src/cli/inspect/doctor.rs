@@ -5,12 +5,13 @@ use std::process::ExitCode;
 
 use clap::{Args, ValueEnum as _};
 use serde::Serialize;
+use solar_core::reporting::wording::counted;
 use solar_doctor::checks::{Check, Verdict};
 use solar_doctor::objects::Finding;
 use solar_doctor::{agents, read};
 use solar_explain::escape;
 use solar_terminal::program::as_typed;
-use solar_terminal::{Color, Output, Terminal, counted};
+use solar_terminal::{Color, Output, Terminal};
 
 use crate::adapters::clock::Clock;
 use crate::cli::args::connection::{self, ConnectArgs};

@@ -29,7 +29,7 @@ use solar_terminal::say;
 
 use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection::{self, ConnectArgs};
-use crate::cli::controller::flags;
+use crate::cli::args::values::more_than_zero;
 use crate::cli::package::{Folder, tell, warn_of_errors, write_files};
 
 /// The file that records the version of a folder. It is not part of the package.
@@ -82,7 +82,7 @@ pub struct PushArgs {
     #[arg(long)]
     pub wait: bool,
     /// How long --wait waits
-    #[arg(long, default_value = "5m", value_parser = flags::more_than_zero, value_name = "DURATION")]
+    #[arg(long, default_value = "5m", value_parser = more_than_zero, value_name = "DURATION")]
     pub timeout: Duration,
     /// Which cluster.
     #[command(flatten)]

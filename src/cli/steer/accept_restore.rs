@@ -8,10 +8,11 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 use solar_api::Release;
 use solar_api::names::ACCEPT_RESTORE_ANNOTATION;
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
-use solar_core::targets::HoldReason;
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
-use solar_terminal::{Terminal, counted};
+use solar_terminal::Terminal;
 
 use super::confirm_removal;
 use crate::adapters::kubernetes::Problem;

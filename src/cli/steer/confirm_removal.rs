@@ -7,12 +7,14 @@ use kube::{Api, Client};
 use serde_json::json;
 use solar_api::{HeldRelease, Target};
 use solar_core::charts::layout;
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::identity::Identity;
 use solar_core::naming::object::ObjectName;
-use solar_core::targets::{CachedTarget, Confirmation, HoldReason};
+use solar_core::reporting::wording::counted;
+use solar_core::targets::{CachedTarget, Confirmation};
 use solar_explain::escape;
 use solar_fleet::Source;
-use solar_terminal::{Terminal, counted};
+use solar_terminal::Terminal;
 
 use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection::{self, ConnectArgs};

@@ -6,10 +6,12 @@ use std::path::{Component, Path, PathBuf};
 
 use serde_json::{Value, json};
 
+use crate::context::Context;
 use crate::kustomize::{self, Inputs};
+use crate::parallel::lock;
 use crate::release::Origin;
+use crate::root;
 use crate::selection::Candidate;
-use crate::{Context, lock, root};
 
 /// kustomize records there from which file an object comes.
 const ORIGIN: &str = "config.kubernetes.io/origin";

@@ -7,9 +7,10 @@ use serde_json::Value;
 use solar_api::HealthCheck;
 use solar_render::folder::{self as chart, Content, Files, Resources};
 
+use crate::context::Context;
 use crate::root::is_hidden;
 use crate::variables::{Syntax, Variables};
-use crate::{Context, Package, annotations, helm, ignore, kustomize, objects, parallel, patches, sops};
+use crate::{Package, annotations, helm, ignore, kustomize, objects, parallel, patches, sops};
 
 /// What a folder contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

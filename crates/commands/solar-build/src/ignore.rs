@@ -8,7 +8,7 @@ use std::path::Path;
 use regex::Regex;
 use serde_json::Value;
 
-use crate::Context;
+use crate::context::Context;
 use crate::root::Entry;
 
 /// The file that makes its folder a bundle of Fleet.

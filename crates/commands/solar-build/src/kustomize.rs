@@ -10,9 +10,10 @@ use serde_json::Value;
 use solar_input::filters;
 use tokio::process::Command;
 
+use crate::context::Context;
 use crate::objects::Found;
 use crate::programs::Failure;
-use crate::{Context, check, sops};
+use crate::{check, sops};
 
 /// The names that a kustomization can have.
 pub(crate) const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];

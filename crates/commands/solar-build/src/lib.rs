@@ -5,8 +5,10 @@
 //! objects with [`output`]. This crate is internal, so its items can change with any release.
 
 mod annotations;
+mod built;
 pub mod check;
 mod commit;
+mod context;
 mod fleet;
 mod folder;
 mod git;
@@ -30,19 +32,22 @@ mod variables;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::Value;
 pub use solar_render::folder::Package;
 use tokio_util::sync::CancellationToken;
 
+pub use self::built::{Chart, Object};
 pub use self::commit::Commit;
+use self::context::Context;
 use self::folder::Recipe;
 use self::git::Checkout;
 pub use self::git::{public_address, top as top_of_checkout};
 pub use self::helm::{Access, PlainHttp};
 pub use self::kustomize::without_quotes;
+use self::parallel::lock;
 use self::programs::Programs;
 use self::release::Request;
 use self::root::Root;
@@ -71,48 +76,6 @@ pub struct Options<'a> {
     pub progress: &'a (dyn Fn(usize, usize) + Sync),
 }
 
-/// An object for the management cluster.
-#[derive(Clone, Debug)]
-pub struct Object {
-    /// Its file, for messages.
-    pub file: String,
-    /// Its manifest.
-    pub value: Value,
-    /// The chart that was built for it.
-    pub chart: Option<Chart>,
-}
-
-/// The chart of a Release's folder.
-#[derive(Clone, Debug)]
-pub struct Chart {
-    /// Its repository below the prefix: `NAMESPACE/UNIQUENAME/CHARTNAME`.
-    pub path: String,
-    /// Its archive.
-    pub package: Arc<Package>,
-}
-
-impl Object {
-    /// Makes the Release name its chart below `prefix`, which is `oci://HOST/PATH`.
-    pub fn set_prefix(&mut self, prefix: &str) {
-        if let Some(chart) = &self.chart {
-            self.value["spec"]["chart"]["url"] = format!("{prefix}/{}", chart.path).into();
-        }
-    }
-
-    /// Keeps the chart at the `stored` address, if an earlier build has put it there because it was not told the namespace. A new
-    /// address would start a rollout.
-    pub fn keep_address(&mut self, stored: &str) {
-        let (Some(chart), Some(url)) = (&mut self.chart, self.value["spec"]["chart"]["url"].as_str()) else {
-            return;
-        };
-        let rest = chart.path.split_once('/').map_or("", |(_, rest)| rest);
-        let earlier = format!("{}/{rest}", release::DEFAULT_NAMESPACE);
-        if url.strip_suffix(&chart.path).is_some_and(|prefix| stored == format!("{prefix}{earlier}")) {
-            (chart.path, self.value["spec"]["chart"]["url"]) = (earlier, stored.into());
-        }
-    }
-}
-
 /// The result of [`build`]. Its texts may contain foreign text.
 #[derive(Debug)]
 pub struct Outcome {
@@ -124,33 +87,6 @@ pub struct Outcome {
     pub root: Option<PathBuf>,
     /// The manifests, values files and folders that were read, without links.
     pub read: BTreeSet<PathBuf>,
-}
-
-/// What all steps of one build share.
-struct Context<'a> {
-    root: Root,
-    programs: &'a Programs,
-    access: Access<'a>,
-    dependencies: helm::Dependencies,
-    /// The values files that Releases name.
-    values_files: Mutex<BTreeSet<PathBuf>>,
-    /// The files and folders from which charts are made.
-    used: Mutex<BTreeSet<PathBuf>>,
-    warnings: Mutex<BTreeSet<String>>,
-}
-
-impl Context<'_> {
-    fn warn(&self, warning: String) {
-        lock(&self.warnings).insert(warning);
-    }
-
-    fn note_use(&self, path: &Path) {
-        lock(&self.used).insert(path.to_owned());
-    }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Builds the folders and merges the values files that the Releases in `sources` name. Writes only temporary files.

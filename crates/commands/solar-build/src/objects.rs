@@ -6,7 +6,9 @@ use std::path::Path;
 use serde_json::Value;
 use solar_api::HealthCheck;
 
-use crate::{Context, helm, ignore, kustomize, lock, output, release, sources};
+use crate::context::Context;
+use crate::parallel::lock;
+use crate::{helm, ignore, kustomize, output, release, sources};
 
 /// Argo CD skips a file with this text.
 const SKIP_MARK: &str = "+argocd:skip-file-rendering";

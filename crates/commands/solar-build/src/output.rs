@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
 
-use crate::Object;
+use crate::built::Object;
 
 /// The first line of each file. Only files with it are ever replaced or deleted.
 const MARK: &str = "# Written by `solar-controller build`. Edit its sources instead.\n";

@@ -1,9 +1,7 @@
 //! Does work on several threads.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
-
-use crate::lock;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Returns how many programs run at once. They also wait for disks and networks, so there are more than cores.
 pub(crate) fn width() -> usize {
@@ -25,4 +23,8 @@ pub fn map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<
         }
     });
     std::mem::take(&mut *lock(&results)).into_values().collect()
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

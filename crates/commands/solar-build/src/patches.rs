@@ -5,8 +5,9 @@ use std::path::Path;
 
 use serde_json::json;
 
+use crate::context::Context;
 use crate::objects::{Found, title};
-use crate::{Context, helm, kustomize};
+use crate::{helm, kustomize};
 
 /// Returns the objects that were `found` in `folder` after `patches`, which is a list in JSON.
 pub(crate) fn apply(

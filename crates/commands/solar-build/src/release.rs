@@ -10,6 +10,8 @@ use solar_api::{JsonObject, ReleaseSpec};
 use solar_core::charts::settings;
 use solar_core::charts::values::PerCluster;
 
+use crate::built::{Chart, DEFAULT_NAMESPACE, Object};
+use crate::context::Context;
 use crate::folder::{self, Kind, Objects, Recipe};
 use crate::git::Checkout;
 use crate::spec::{
@@ -17,13 +19,11 @@ use crate::spec::{
     paths_set_later, variant_doubts,
 };
 use crate::variables::{Syntax, Variables};
-use crate::{Chart, Context, NO_PREFIX, Object, Package, check, ignore, sops, values};
+use crate::{NO_PREFIX, Package, check, ignore, sops, values};
 
 const SCHEME: &str = "file://";
 /// The fields of `spec.chart` that only a folder has.
 const OF_FOLDERS: [&str; 3] = ["variants", "variableSyntax", "ignoreFiles"];
-/// The namespace in the address of a chart whose Release names none.
-pub(crate) const DEFAULT_NAMESPACE: &str = "default";
 
 fn is_release(object: &Value) -> bool {
     object["kind"] == "Release" && check::is_own_kind(object)

@@ -7,11 +7,13 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use crate::context::Context;
 use crate::fleet::Fleet;
+use crate::parallel::lock;
 use crate::release::{Origin, Request};
 use crate::root::is_hidden;
 use crate::sources::{Source, Sources};
-use crate::{Context, check, fleet, folder, kustomize, lock, objects};
+use crate::{check, fleet, folder, kustomize, objects};
 
 /// The kinds that are rarely meant for the management cluster.
 const WORKLOADS: [&str; 6] = ["CronJob", "DaemonSet", "Deployment", "Job", "Pod", "StatefulSet"];

@@ -6,7 +6,8 @@ use std::{fs, io};
 
 use serde_json::Value;
 
-use crate::{Object, release};
+use crate::built::Object;
+use crate::release;
 
 pub(crate) const NO_OBJECT: &str = "the files contain no object; -R also reads the folders within a folder";
 pub(crate) const MISSPELT: &str = "is left out: write its extension in lower case if it is a manifest";

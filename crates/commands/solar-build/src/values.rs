@@ -6,7 +6,9 @@ use serde_json::Value;
 use solar_api::JsonObject;
 use solar_core::charts::values::merge;
 
-use crate::{Context, lock, sops};
+use crate::context::Context;
+use crate::parallel::lock;
+use crate::sops;
 
 pub(crate) const FILES: &str = "valuesFiles";
 

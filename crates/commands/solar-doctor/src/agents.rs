@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use solar_core::reporting::wording::counted;
 use solar_explain::Snapshot;
-use solar_explain::fleet::Phase;
-use solar_terminal::counted;
+use solar_explain::phase::Phase;
 
 /// The most Targets that a line names.
 const NAMED: usize = 3;

@@ -7,13 +7,14 @@ use jiff::Timestamp;
 use serde::Serialize;
 use solar_core::charts::content::TEMPLATE_VERSION;
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::counted;
 use solar_core::target_report::Observation;
 use solar_core::target_report::trust::Trust;
 use solar_explain::advice::{self, Advice};
 use solar_explain::escape::word;
-use solar_explain::fleet::{NOT_RECONCILED, Phase};
+use solar_explain::fleet::NOT_RECONCILED;
+use solar_explain::phase::Phase;
 use solar_explain::{Gap, NO_FLUX, Snapshot};
-use solar_terminal::counted;
 
 use super::alerts::{self, Monitoring};
 use crate::objects::{self, Finding, Scope, about, manual, remedy};

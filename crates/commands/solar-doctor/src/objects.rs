@@ -6,11 +6,11 @@ use serde::Serialize;
 use serde_json::json;
 use solar_core::naming::identity::FLUX_NAMESPACE;
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::counted;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_explain::advice::{Advice, DOCS};
 use solar_explain::escape::word;
-use solar_terminal::counted;
 
 /// The most objects that a text names for one check.
 const NAMED: usize = 5;

@@ -11,7 +11,7 @@ use solar_api::{CheckResult, RolloutPhase, RolloutStatus};
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout};
 use solar_explain::Object;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 use solar_fleet::Problem;
 use solar_rollout::{Order, Subject};
 

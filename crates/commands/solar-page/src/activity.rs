@@ -3,10 +3,10 @@
 use jiff::{SignedDuration, Timestamp};
 use maud::{Markup, html};
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_core::rollout::target_name;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 use solar_fleet::activity::{Activity, Entry};
-use solar_terminal::{counted, grouped};
 
 use super::filter::Filter;
 use super::parts::{self, Page, badge, field, link, text};

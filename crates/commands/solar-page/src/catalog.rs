@@ -8,10 +8,10 @@ use solar_api::conditions::{available, discovered};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
+use solar_core::reporting::wording::counted;
 use solar_core::store::table::IndexKey;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 use solar_explain::{Object, Snapshot};
-use solar_terminal::counted;
 
 use super::filter::Filter;
 use super::parts::{self, Page, badge, field, link, text};

@@ -10,7 +10,7 @@ use kube::Client;
 use maud::{Markup, html};
 use solar_api::{CheckRecord, CheckReference, CheckResult, ReleaseStatus, RolloutCheckSpec};
 use solar_core::naming::object::ObjectName;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 use solar_fleet::{Authors, Source};
 use solar_rollout::check;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_core::naming::selector;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 
 use super::pages::Route;
 use super::parts::slug;

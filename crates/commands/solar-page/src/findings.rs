@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use maud::{Markup, html};
+use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::triage::Finding;
 use solar_terminal::program::as_typed;
-use solar_terminal::{counted, grouped};
 
 use super::parts::{self, slug, text};
 

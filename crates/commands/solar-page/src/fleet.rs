@@ -6,13 +6,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_core::rollout::target_name;
 use solar_core::store::table::IndexKey;
-use solar_explain::fleet::{Counts, HELD, Phase, State};
+use solar_explain::fleet::{Counts, HELD, State};
+use solar_explain::phase::Phase;
 use solar_explain::releases::{self, Elsewhere};
 use solar_explain::triage::{self, Finding, Severity};
 use solar_explain::{Object, Snapshot};
-use solar_terminal::{counted, grouped};
 
 use super::filter::Filter;
 use super::grid::Grid;

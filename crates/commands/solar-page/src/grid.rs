@@ -7,6 +7,7 @@ use solar_api::conditions::accepted;
 use solar_api::conditions::installed::UNHEALTHY;
 use solar_api::{ChartState, Health};
 use solar_core::charts::layout;
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::delivery::{Checks, Contact, Delivery, State};
 use solar_core::naming::hash::PayloadHash;
 use solar_core::naming::object::ObjectName;
@@ -15,8 +16,9 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::reporting::condition;
 use solar_core::store::table::{CachedObject as _, IndexKey};
 use solar_core::target_report::{Chart, Trouble};
-use solar_core::targets::{CachedTarget, HoldReason, refusal};
-use solar_explain::fleet::{HELD, Phase};
+use solar_core::targets::{CachedTarget, refusal};
+use solar_explain::fleet::HELD;
+use solar_explain::phase::Phase;
 use solar_explain::{Object, Query, Snapshot, commits};
 
 /// The word for a workload that is installed and healthy.

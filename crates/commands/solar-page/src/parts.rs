@@ -8,11 +8,13 @@ use maud::{DOCTYPE, Markup, html};
 use solar_cluster::unreachable;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition::fit_text;
+use solar_core::reporting::wording::grouped;
 use solar_explain::advice::{self, Advice};
-use solar_explain::fleet::{Counts, Phase, State};
+use solar_explain::fleet::{Counts, State};
+use solar_explain::phase::Phase;
 use solar_explain::{Explanation, Gap, Object, Snapshot, escape};
+use solar_terminal::age;
 use solar_terminal::program::as_typed;
-use solar_terminal::{age, grouped};
 
 use super::filter::Filter;
 use super::grid::{Cell, INSTALLED};

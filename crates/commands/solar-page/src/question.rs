@@ -4,10 +4,11 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::StagePhase;
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::counted;
 use solar_core::rollout::{self, id_in};
 use solar_core::store::table::IndexKey;
 use solar_explain::Snapshot;
-use solar_terminal::{age, counted};
+use solar_terminal::age;
 
 use super::parts::{self, text};
 use super::release;

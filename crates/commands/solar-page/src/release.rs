@@ -10,14 +10,15 @@ use solar_api::{RolloutPhase, StageStatus};
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_core::rollout::{id_in, installed, target_name};
 use solar_core::store::table::IndexKey;
 use solar_explain::advice::{self, Advice};
-use solar_explain::fleet::{Counts, Phase};
+use solar_explain::fleet::Counts;
+use solar_explain::phase::Phase;
 use solar_explain::{Explanation, Object, Snapshot};
 use solar_rollout::Order;
 use solar_terminal::program::as_typed;
-use solar_terminal::{counted, grouped};
 
 use super::filter::Filter;
 use super::grid::{ACCEPTED, Cell, Grid};

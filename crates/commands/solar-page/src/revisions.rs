@@ -10,14 +10,14 @@ use maud::{Markup, html};
 use solar_api::RolloutStatus;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition::fit_text;
+use solar_core::reporting::wording::counted;
 use solar_core::rollout::{self, id_in};
 use solar_core::store::table::IndexKey;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 use solar_explain::{Snapshot, escape};
 use solar_fleet::Source;
 use solar_rollout::diff::{self, Difference, Settings};
 use solar_rollout::{Order, Role, compared, stored};
-use solar_terminal::counted;
 
 use super::action;
 use super::filter::Filter;

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::conditions::installed;
 use solar_core::naming::object::ObjectName;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 use solar_explain::{Finding, Node, Object, Snapshot, Tree};
 use solar_terminal::age;
 

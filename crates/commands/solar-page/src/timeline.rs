@@ -7,7 +7,7 @@ use solar_api::{RolloutPhase, RolloutStatus, StagePhase};
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, Stages};
 use solar_explain::Snapshot;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 
 use super::parts::{self, badge, text};
 

@@ -10,12 +10,13 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use solar_build::check::checked_release;
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::counted;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_explain::escape;
 use solar_fleet::{Raw, Source};
 use solar_rollout::diff::{self, Difference, Settings};
-use solar_terminal::{Terminal, counted};
+use solar_terminal::Terminal;
 
 use super::apply::apply;
 use super::manifests::Manifest;

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::escape;
-use solar_terminal::{Color, Terminal, counted, grouped};
+use solar_terminal::{Color, Terminal};
 
 use super::changes::{Action, Change, Groups};
 

@@ -2,10 +2,11 @@
 
 use clap::ValueEnum as _;
 use serde_json::json;
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 use solar_review::{Review, text};
 use solar_terminal::markdown::{self, Block};
-use solar_terminal::{Color, Terminal, counted};
+use solar_terminal::{Color, Terminal};
 
 use super::changes::{Action, Change, Groups};
 use super::{Finding, Format, Plan, Request, print, render};

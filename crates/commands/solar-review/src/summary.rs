@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
-use solar_explain::fleet::counted;
+use solar_core::reporting::wording::counted;
 
 use crate::shared::Shared;
 use crate::{Effect, Faults, Job, ObjectChange, Stage};

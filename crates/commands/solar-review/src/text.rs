@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::escape;
-use solar_explain::fleet::{counted, grouped};
 
 use crate::{Effect, Group, ObjectChange};
 

@@ -9,8 +9,6 @@ pub mod progress;
 mod screen;
 pub mod signals;
 
-pub use solar_explain::fleet::{counted, grouped};
-
 pub use self::screen::{
     Cell, Color, Output, Terminal, age, duration, pause, say, shell_word, table, warn, warning,
     without_colours,

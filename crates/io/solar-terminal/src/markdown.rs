@@ -1,7 +1,7 @@
 //! A comment for a pull request. Foreign text only appears inside code blocks, so that `@name` in it sends no notification.
 
+use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::escape;
-use solar_explain::fleet::{counted, grouped};
 
 /// The most bytes of a comment. GitHub accepts 65,536 characters.
 const MAX_COMMENT: usize = 65_000;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use solar_explain::escape;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 
 /// The shortest pause between two readings with `--watch`.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -271,7 +271,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
 
 #[cfg(test)]
 mod tests {
-    use solar_explain::fleet::grouped;
+    use solar_core::reporting::wording::grouped;
 
     use super::*;
 

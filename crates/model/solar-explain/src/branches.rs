@@ -7,12 +7,13 @@ use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::effect;
 use solar_core::render_task::{self, CachedRenderTask};
 use solar_core::reporting::condition;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Chart, Health, Trouble};
 use solar_core::targets;
 
 use crate::finding::{detail, findings};
-use crate::fleet::{Phase, counted, grouped};
+use crate::phase::Phase;
 use crate::references::{needs, registry_bindings};
 use crate::{Finding, Gap, Node, Object, Query, Snapshot};
 

@@ -7,7 +7,7 @@ use solar_api::{RolloutStatus, Stall};
 pub use solar_core::delivery::cause::{Cause, Object};
 use solar_core::store::cache::Cache;
 
-use crate::fleet::Phase;
+use crate::phase::Phase;
 
 /// An object on the way to a cause.
 #[derive(Clone, Debug, PartialEq, Eq)]

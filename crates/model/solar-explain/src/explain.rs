@@ -20,7 +20,7 @@ use solar_core::target_report::trust::Trust;
 use solar_core::targets::CachedTarget;
 
 use crate::cause::{Cause, Explanation, Object, Step};
-use crate::fleet::Phase;
+use crate::phase::Phase;
 use crate::references::{discoverers, needs, registry_bindings};
 use crate::triage::Severity;
 

@@ -11,7 +11,8 @@ use solar_core::reporting::condition;
 use solar_core::store::cache::Cache;
 
 use crate::explain::is_unprocessed;
-use crate::fleet::{DELETING, NOT_RECONCILED, Phase};
+use crate::fleet::{DELETING, NOT_RECONCILED};
+use crate::phase::Phase;
 use crate::{Object, Query, Snapshot};
 
 /// Something that is not as it should be, or is good to know.

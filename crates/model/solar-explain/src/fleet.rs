@@ -8,15 +8,17 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use serde::Serialize;
 use solar_api::TargetStatus;
 use solar_api::conditions::{bootstrap_ready, installed, ready, registry_resolved, releases_rendered};
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
 use solar_core::store::unreadable::Unreadable;
 use solar_core::targets;
-use solar_core::targets::HoldReason;
 
 use crate::advice::{self, Advice};
 use crate::cause::Explanation;
 use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
+// Users of `solar-fleet` name it by this path.
+pub use crate::phase::Phase;
 use crate::triage::Severity;
 
 /// How long a running controller may need to notice a change, or to renew its Lease.
@@ -33,28 +35,6 @@ pub const DELETING: &str = "Deleting";
 const MAX_MESSAGE: usize = 300;
 /// The most causes in a summary, and the most changes that wait.
 const MAX_CAUSES: usize = 20;
-
-/// What an object needs, in the order in which to look at it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub enum Phase {
-    /// It needs the action of a user, or a successful retry.
-    Failed,
-    /// Its cluster does not report.
-    Silent,
-    /// Charts are being rendered or installed.
-    Updating,
-    /// It waits on purpose: it is suspended, has no Releases, needs an approval, or is outside its window.
-    Idle,
-    /// Nothing.
-    #[default]
-    Ready,
-}
-
-impl Phase {
-    /// All phases, in their order.
-    pub const ALL: [Self; 5] = [Self::Failed, Self::Silent, Self::Updating, Self::Idle, Self::Ready];
-}
 
 /// A number for each phase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -495,22 +475,4 @@ pub fn causes(explanations: impl IntoIterator<Item = Explanation>) -> Vec<Shared
     let mut causes: Vec<_> = causes.into_values().collect();
     causes.sort_by_key(|cause| std::cmp::Reverse(cause.targets.len()));
     causes
-}
-
-/// Returns a number with its noun, such as `1,200 Targets`.
-pub fn counted(count: usize, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
-}
-
-/// Returns a number with separators, such as 10,000.
-pub fn grouped(number: usize) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
 }

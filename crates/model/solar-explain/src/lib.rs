@@ -1,6 +1,6 @@
 //! Why an object is not ready, and what to do.
 //!
-//! [`explain`] follows an object through its references to a typed [`Cause`], [`fleet::Phase`] says how much it matters, and
+//! [`explain`] follows an object through its references to a typed [`Cause`], [`phase::Phase`] says how much it matters, and
 //! [`advice`] what to do. [`triage`] ranks all that needs attention in a fleet. A [`Snapshot`] has the objects of a command, and builds their [`Tree`]. `status`, `trace`, `debug` and
 //! `ui` all print these results, so they cannot disagree. Nothing here reads a clock, a socket or a file.
 //!
@@ -15,10 +15,10 @@ mod explain;
 mod finding;
 pub mod fleet;
 mod links;
+pub mod phase;
 mod references;
 pub mod releases;
 mod scope;
-mod severity;
 mod snapshot;
 mod tree;
 pub mod triage;

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use serde::Serialize;
 use solar_api::conditions::profile_ready;
 use solar_api::{RolloutPhase, Stall};
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::effect;
 use solar_core::release::{CachedRelease, ReleaseState};
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
-use solar_core::targets::HoldReason;
 
 use crate::{Gap, Snapshot};
 

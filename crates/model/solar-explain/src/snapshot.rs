@@ -7,15 +7,16 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use jiff::Timestamp;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
 use solar_api::conditions::{chart_available, deliverable, removing};
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Health, Observation};
-use solar_core::targets::HoldReason;
 
 use crate::advice::Advice;
-use crate::fleet::{Fleet, Phase, Shown, State};
+use crate::fleet::{Fleet, Shown, State};
+use crate::phase::Phase;
 use crate::{Explanation, Facts, Link, Object, Scope, Unwritten, explain};
 
 /// The kinds besides Targets whose problems keep a change from arriving.

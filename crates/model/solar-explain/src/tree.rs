@@ -6,7 +6,8 @@ use solar_core::naming::object::ObjectName;
 
 use crate::branches::Branches;
 use crate::explain::ends_at;
-use crate::fleet::{DELETING, NOT_RECONCILED, Phase};
+use crate::fleet::{DELETING, NOT_RECONCILED};
+use crate::phase::Phase;
 use crate::{Cause, Explanation, Finding, Object, Query, STATUS_NOT_WRITTEN, Snapshot};
 
 /// An object with everything that it depends on or leads to.

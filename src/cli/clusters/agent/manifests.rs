@@ -8,7 +8,7 @@ use solar_core::naming::object::ObjectName;
 use super::HEALTH_VARIABLE;
 use super::options::AgentOptions;
 use crate::agent::token::{KUBECONFIG_KEY, NAME};
-use crate::cli::clusters::bootstrap::{BootstrapArgs, quoted};
+use crate::cli::clusters::yaml::quoted;
 
 /// The rules that `--read-only` leaves out.
 const PATCH_RULES: &str = "  # Asks Flux to fetch a new version at once. This also allows changing the address; --read-only leaves it out.
@@ -53,21 +53,29 @@ struct Parts<'a> {
     readers: &'a str,
 }
 
+/// The agent of one cluster.
+pub(in crate::cli) struct Agent<'a> {
+    pub namespace: &'a str,
+    /// By default a local image, which is never pulled.
+    pub image: Option<&'a str>,
+    pub read_only: bool,
+    pub options: &'a AgentOptions,
+}
+
 /// Returns the account, the roles and the Deployment of the agent as YAML.
-pub(in crate::cli) fn agent_manifests(target: &ObjectName, args: &BootstrapArgs) -> String {
+pub(in crate::cli) fn agent_manifests(target: &ObjectName, agent: &Agent<'_>) -> String {
     let local = concat!("solar-controller:", env!("CARGO_PKG_VERSION"));
-    let (image, pull_policy) =
-        args.agent_image.as_deref().map_or((local, "Never"), |image| (image, "IfNotPresent"));
-    let (patch_rules, more_flags) = if args.read_only { ("", READ_ONLY_FLAG) } else { (PATCH_RULES, "") };
+    let (image, pull_policy) = agent.image.map_or((local, "Never"), |image| (image, "IfNotPresent"));
+    let (patch_rules, more_flags) = if agent.read_only { ("", READ_ONLY_FLAG) } else { (PATCH_RULES, "") };
     objects(&Parts {
         target: &target.to_string(),
-        namespace: &args.flux_namespace,
+        namespace: agent.namespace,
         image: &quoted(image),
         pull_policy,
         patch_rules,
         more_flags,
-        pod_fields: &placement(&args.agent_options),
-        readers: &readers(args),
+        pod_fields: &placement(agent.options),
+        readers: &readers(agent),
     })
 }
 
@@ -205,7 +213,7 @@ spec:
         - name: agent
           image: {image}
           imagePullPolicy: {pull_policy}
-          args:
+          agent:
             - {flags}
 {more_flags}          env:
             - name: {HEALTH_VARIABLE}
@@ -269,12 +277,8 @@ subjects:
 }
 
 /// Returns a role for each resource in `--agent-may-read`, so that a later run only adds to them.
-fn readers(args: &BootstrapArgs) -> String {
-    args.agent_options
-        .may_read
-        .iter()
-        .map(|(plural, group)| reader(plural, group, &args.flux_namespace))
-        .collect()
+fn readers(agent: &Agent<'_>) -> String {
+    agent.options.may_read.iter().map(|(plural, group)| reader(plural, group, agent.namespace)).collect()
 }
 
 fn reader(plural: &str, group: &str, namespace: &str) -> String {

@@ -10,8 +10,8 @@ use solar_terminal::{say, warn};
 use super::manifests::chart_template;
 use crate::agent::token::NAME;
 use crate::cli::args::connection::namespace_name;
-use crate::cli::clusters::bootstrap::quoted;
-use crate::cli::clusters::connect::label;
+use crate::cli::args::values::label;
+use crate::cli::clusters::yaml::quoted;
 
 /// Flags of `agent-release`.
 #[derive(Debug, Args)]

@@ -37,6 +37,7 @@ use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
 use crate::agent::flux;
 use crate::agent::token::{self, NAME, Token};
 use crate::cli::args::connection::{ConnectArgs, TargetArgs, namespace_name};
+use crate::cli::args::values::label;
 
 const DOCKER_CONFIG: &str = ".dockerconfigjson";
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -97,11 +98,6 @@ pub struct ConnectClusterArgs {
     /// The management cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
-}
-
-pub(super) fn label(text: &str) -> Result<(String, String), String> {
-    let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
-    pair.map(|(key, value)| (key.into(), value.into())).ok_or_else(|| "write it like ring=canary".to_owned())
 }
 
 /// Prints progress. Standard output is left to the objects of `--dry-run`.

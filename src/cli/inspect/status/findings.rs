@@ -3,10 +3,11 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::escape;
 use solar_explain::triage::{self, Finding, Severity};
 use solar_terminal::program::as_typed;
-use solar_terminal::{Color, Terminal, age, counted, grouped};
+use solar_terminal::{Color, Terminal, age};
 
 /// The most findings of one severity that are printed, unless all are requested.
 const MOST: usize = 10;

@@ -2,8 +2,9 @@
 
 use serde::Serialize;
 use solar_core::release::CachedRelease;
+use solar_core::reporting::wording::grouped;
 use solar_explain::{Snapshot, commits};
-use solar_terminal::{Cell, Terminal, grouped, table};
+use solar_terminal::{Cell, Terminal, table};
 
 /// The most Releases that are printed, unless all are requested.
 const MOST: usize = 10;

@@ -3,12 +3,14 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
-use solar_explain::fleet::{Group, HELD, NOT_RECONCILED, Namespace, Phase, Summary};
+use solar_explain::fleet::{Group, HELD, NOT_RECONCILED, Namespace, Summary};
+use solar_explain::phase::Phase;
 use solar_explain::releases::{Behind, Elsewhere};
 use solar_terminal::program::program_name;
-use solar_terminal::{Cell, Color, Terminal, age, counted, grouped, table};
+use solar_terminal::{Cell, Color, Terminal, age, table};
 
 use super::findings;
 use super::folders::{self, Folder};

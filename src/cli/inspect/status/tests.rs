@@ -2,7 +2,8 @@
 
 use jiff::Timestamp;
 use solar_core::naming::object::ObjectName;
-use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, State, Summary, summary};
+use solar_explain::fleet::{Fleet, NOT_RECONCILED, State, Summary, summary};
+use solar_explain::phase::Phase;
 use solar_explain::triage::Finding;
 use solar_explain::{Notice, advice};
 use solar_terminal::Terminal;

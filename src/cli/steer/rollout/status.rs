@@ -7,10 +7,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StageStatus;
 use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_core::reporting::condition;
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 use solar_fleet::Source;
 use solar_rollout::{Subject, staged};
-use solar_terminal::{Cell, Color, Output, Terminal, counted, table};
+use solar_terminal::{Cell, Color, Output, Terminal, table};
 use tokio::time::Instant;
 
 use super::as_json;

@@ -8,7 +8,7 @@ use tokio::process::Command;
 
 use super::dependency::Remote;
 use super::{Archive, CHART_YAML, helm, only_archive, temporary, write};
-use crate::Context;
+use crate::context::Context;
 
 /// How to reach the dependencies of charts, where Helm's own configuration is not enough.
 #[derive(Clone, Copy, Debug, Default)]

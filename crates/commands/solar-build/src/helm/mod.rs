@@ -19,8 +19,10 @@ use tokio::process::Command;
 
 use self::dependency::{Dependency, Remote, Supply};
 pub use self::fetch::{Access, PlainHttp};
+use crate::context::Context;
+use crate::parallel::lock;
 use crate::root::Entry;
-use crate::{Context, annotations, git, ignore, kustomize, lock, objects, release, sops, sources};
+use crate::{annotations, git, ignore, kustomize, objects, release, sops, sources};
 
 pub(crate) const CHART_YAML: &str = "Chart.yaml";
 /// The most bytes in the folder of a chart, including what `.helmignore` leaves out.

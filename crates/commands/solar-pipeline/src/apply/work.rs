@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt as _, stream};
 use serde_json::Value;
+use solar_core::reporting::wording::counted;
 use solar_explain::Snapshot;
 use solar_fleet::Raw;
-use solar_terminal::counted;
 
 use super::api::{Mode, WIDTH};
 use super::manifest::{Manifest, is_crd, rank};

@@ -4,7 +4,7 @@ use http::StatusCode;
 use serde_json::Value;
 use solar_api::CheckResult;
 use solar_core::reporting::condition::fit_text;
-use solar_terminal::counted;
+use solar_core::reporting::wording::counted;
 
 use super::Verdict;
 use super::turn::{Halt, stop};

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use solar_api::conditions::{accepted, ready, releases_rendered, removing};
 use solar_api::{Gate, RolloutPhase, TargetStatus};
 use solar_core::charts::layout;
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::delivery::{Contact, Delivery, Evidence, State};
 use solar_core::naming::hash::PayloadHash;
 use solar_core::naming::object::ObjectName;
@@ -16,7 +17,7 @@ use solar_core::render_task::CachedRenderTask;
 use solar_core::reporting::condition;
 use solar_core::store::table::{CachedObject as _, IndexKey};
 use solar_core::target_report::{Silence, last_observation, standing};
-use solar_core::targets::{self, CachedTarget, HoldReason, TargetMemory, TargetOptions, TargetStep};
+use solar_core::targets::{self, CachedTarget, TargetMemory, TargetOptions, TargetStep};
 use solar_core::{profile, rollout};
 use solar_explain::{Cause, Object};
 

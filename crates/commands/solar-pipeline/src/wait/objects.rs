@@ -4,7 +4,7 @@ use serde_json::Value;
 use solar_api::Rollout;
 use solar_api::names::APPLIED_ANNOTATION;
 use solar_core::store::cache::Cache;
-use solar_explain::fleet::Phase;
+use solar_explain::phase::Phase;
 use solar_explain::{Cause, Explanation, Object};
 use solar_fleet::Raw;
 

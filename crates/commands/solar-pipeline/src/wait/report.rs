@@ -6,8 +6,8 @@ use std::fmt::Display;
 use serde::Serialize;
 use serde_json::json;
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::escape;
-use solar_explain::fleet::{counted, grouped};
 
 use super::history::Subject;
 

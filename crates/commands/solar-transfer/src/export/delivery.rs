@@ -9,9 +9,10 @@ use solar_api::names::{IMAGES_ANNOTATION, SKIP_IMAGES_ANNOTATION};
 use solar_api::{BootstrapRelease, Registry, Release, ReleaseInput, RenderTask, Target, TargetReport};
 use solar_cluster::{Connection, explain, get};
 use solar_core::charts::layout;
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
-use solar_core::targets::{self, HoldReason};
+use solar_core::targets;
 use solar_terminal::program::program_name;
 
 use super::doubts::Doubts;

@@ -3,7 +3,8 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use solar_terminal::{counted, warning};
+use solar_core::reporting::wording::counted;
+use solar_terminal::warning;
 
 /// The warnings so far.
 #[derive(Default)]

@@ -1,6 +1,7 @@
 //! Hosts of registries, and the credentials for them.
 
 pub mod credential;
+pub mod failed_check;
 pub mod host;
 pub mod hostname;
 pub mod last_secrets;

@@ -8,6 +8,7 @@
 
 pub mod cause;
 mod content;
+pub mod hold_reason;
 mod state;
 
 pub use content::Content;

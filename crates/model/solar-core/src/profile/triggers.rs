@@ -3,13 +3,14 @@
 use solar_api::names::PROFILE_FINALIZER;
 
 use super::decide::has_counted;
+use crate::delivery::hold_reason::HoldReason;
 use crate::profile::{self, CachedProfile, PROFILE, PROFILE_BINDINGS};
 use crate::relations::protection::Protected;
 use crate::store::actor::ActorKind;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add, finalizer_changed, has_changed, protect};
-use crate::targets::{HoldReason, TARGET, wake_for_restore};
+use crate::targets::{TARGET, wake_for_restore};
 
 impl Triggers for CachedProfile {
     const STATUS_OWNER: Option<ActorKind> = Some(PROFILE);

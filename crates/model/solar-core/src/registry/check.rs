@@ -7,6 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{registry_ready as reason, registry_resolved, summary};
 
 use super::cached::CachedRegistry;
+use crate::access::failed_check::FailedCheck;
 use crate::charts::layout;
 use crate::delivery::cause::Cause;
 use crate::relations::grant;
@@ -14,9 +15,8 @@ use crate::reporting::condition::Wanted;
 use crate::reporting::summary::Summary;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
-use crate::time::backoff::{self, FailedCheck};
 use crate::time::moment::Moment;
-use crate::time::retry;
+use crate::time::{backoff, retry};
 
 /// How often the Secret is read, because Secrets are not watched. A changed Secret causes a check at once.
 const SECRET_INTERVAL: Duration = Duration::from_mins(5);

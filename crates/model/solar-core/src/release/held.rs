@@ -5,12 +5,13 @@ use std::cell::LazyCell;
 use solar_api::conditions::deliverable::{HELD, NOT_ACCEPTED, REMOVAL_UNCONFIRMED, TYPE, WAITING};
 use solar_api::conditions::{accepted, target_resolved};
 
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::ObjectName;
 use crate::release_binding::CachedReleaseBinding;
 use crate::reporting::condition::{self, Wanted};
 use crate::store::cache::Cache;
 use crate::store::table::{CachedObject as _, IndexKey};
-use crate::targets::{HoldReason, message_of};
+use crate::targets::message_of;
 
 /// Returns the reason of the condition for a Release that a Target holds, if that keeps it from being ready.
 fn reason_for(hold: HoldReason) -> Option<&'static str> {

@@ -3,6 +3,7 @@
 use solar_api::names::RELEASE_REF_FINALIZER;
 
 use crate::component::package;
+use crate::delivery::hold_reason::HoldReason;
 use crate::discovery::COMPONENT_DISCOVERY;
 use crate::naming::object::ObjectName;
 use crate::profile::PROFILE;
@@ -17,7 +18,7 @@ use crate::store::table::IndexKey;
 use crate::store::triggers::{
     Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect,
 };
-use crate::targets::{HoldReason, TARGET, wake_for_restore};
+use crate::targets::{TARGET, wake_for_restore};
 
 impl Triggers for CachedRelease {
     const STATUS_OWNER: Option<ActorKind> = Some(RELEASE);

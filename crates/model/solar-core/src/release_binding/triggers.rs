@@ -1,5 +1,6 @@
 //! The actors that a change of a ReleaseBinding affects.
 
+use crate::delivery::hold_reason::HoldReason;
 use crate::profile::{self, PROFILE, PROFILE_BINDINGS};
 use crate::relations::grant;
 use crate::relations::protection::Protected;
@@ -9,7 +10,7 @@ use crate::store::actor::ActorKind;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
-use crate::targets::{HoldReason, TARGET, wake_for_restore};
+use crate::targets::{TARGET, wake_for_restore};
 
 /// A Release for so few Targets is no part of a large delivery. The first Targets of one pass for that, too.
 const FEW_TARGETS: usize = 3;

@@ -7,7 +7,7 @@ use super::cleanup::{Cleanup, CleanupProblem, Delay};
 use super::memory::{
     ArtifactMemory, BackgroundTask, Life, Reads, Start, TagCheck, Ticket, UNANSWERED_WRITE, Written,
 };
-use crate::time::backoff::FailedCheck;
+use crate::access::failed_check::FailedCheck;
 use crate::time::moment::Moment;
 use crate::time::retry;
 

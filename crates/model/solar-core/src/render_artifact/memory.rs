@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cleanup::{Attempts, Cleanup};
+use crate::access::failed_check::FailedCheck;
 use crate::naming::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::CachedRenderBinding;
 use crate::store::pending::PendingWrite;
-use crate::time::backoff::FailedCheck;
 use crate::time::moment::Moment;
 
 /// How long a registry write without a response may still take effect. It exceeds the timeout of a push and the delay

@@ -6,3 +6,4 @@ pub mod escape;
 pub mod event;
 pub mod quota;
 pub mod summary;
+pub mod wording;

@@ -4,13 +4,14 @@ use std::sync::Arc;
 
 use solar_api::{self as api, CheckRecord, CheckReference};
 
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::{Meta, ObjectName};
 use crate::release::RELEASE;
 use crate::reporting::condition::fit_text;
 use crate::store::cache::Cache;
 use crate::store::table::{CachedObject, IndexKey};
 use crate::store::triggers::{Affected, Listing, Triggers, add};
-use crate::targets::{HoldReason, TARGET};
+use crate::targets::TARGET;
 
 /// The most bytes of a message that a status repeats.
 const MAX_MESSAGE: usize = 256;

@@ -8,13 +8,14 @@ use jiff::Timestamp;
 use solar_api::{CheckRecord, CheckReference, CheckResult};
 
 use super::{CachedCheck, Open, of_target};
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::{Meta, ObjectName};
 use crate::reference_grant::limits;
 use crate::release::CachedRelease;
 use crate::rollout;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
-use crate::targets::{CachedTarget, HoldReason};
+use crate::targets::CachedTarget;
 
 /// The most results in a status from the Release's namespace, and from all others. So a team cannot push out those of a grant.
 const MAX_RECORDS: usize = 32;

@@ -10,11 +10,11 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StatusCause;
 
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::hash::PayloadHash;
 use crate::naming::object::{Meta, ObjectName};
 use crate::reporting::summary;
 use crate::store::interner::Interner;
-use crate::targets::HoldReason;
 
 /// An object with metadata. [`cache`](crate::store::cache) implements it for each kind.
 pub trait HasMeta: Send + Sync + 'static {

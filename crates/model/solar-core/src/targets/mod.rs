@@ -46,7 +46,7 @@ pub use base::confirm::{
 };
 pub use base::confirmation::Confirmation;
 pub use base::grace::GracePeriods;
-pub use base::held::{HoldReason, REMOVAL_FOLLOWS, message_of};
+pub use base::held::{REMOVAL_FOLLOWS, message_of};
 pub use base::installation::{Installation, Known};
 pub(crate) use base::owned::newest_bootstrap;
 pub use base::plan::{
@@ -68,3 +68,7 @@ pub use report::readiness::{Readiness, ReadinessCounts, since};
 pub use report::status::{failure, has_current_chart, postponable};
 pub use state::{REPEAT_AFTER, RecentAction, TargetState};
 pub use wanted::identities;
+
+// Users of `solar-fleet` name it by this path.
+#[doc(hidden)]
+pub use crate::delivery::hold_reason::HoldReason;

@@ -23,6 +23,7 @@ use super::past::history::HistoryLookUp;
 use super::past::predecessors;
 use super::report::status;
 use super::wanted::target_values;
+use crate::access::failed_check::FailedCheck;
 use crate::charts::layout;
 use crate::naming::hash::{self, PayloadHash};
 use crate::naming::object::ObjectName;
@@ -32,7 +33,6 @@ use crate::reporting::{condition, quota};
 use crate::store::cache::Cache;
 use crate::store::pending::PostponedWrite;
 use crate::store::table::IndexKey;
-use crate::time::backoff::FailedCheck;
 use crate::time::moment::Moment;
 use crate::time::retry;
 

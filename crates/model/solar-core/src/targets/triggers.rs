@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use crate::delivery::hold_reason::HoldReason;
 use crate::profile::triggers::waiting_profile;
 use crate::profile::{self, CachedProfile, PROFILE_BINDINGS};
 use crate::registry::REGISTRY;
@@ -19,7 +20,7 @@ use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add, existence_changed, has_changed, protect};
 use crate::target_report::TARGET_REPORT;
-use crate::targets::{CachedTarget, HoldReason, TARGET, wake_for_restore};
+use crate::targets::{CachedTarget, TARGET, wake_for_restore};
 
 impl Triggers for CachedTarget {
     const STATUS_OWNER: Option<ActorKind> = Some(TARGET);

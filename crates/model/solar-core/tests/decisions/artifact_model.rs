@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::naming::names;
 use solar_core::naming::object::ObjectName;
 use solar_core::render_artifact::{
@@ -22,7 +23,6 @@ use solar_core::store::cache::Cache;
 use solar_core::store::packed::Packed;
 use solar_core::store::pending::PendingWrite;
 use solar_core::targets::CachedTarget;
-use solar_core::time::backoff::FailedCheck;
 use solar_core::time::moment::Moment;
 
 use crate::artifacts::{OPTIONS, a_binding, an_artifact, coordinates, name, registry};

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use solar_api as api;
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::charts::coordinates::Coordinates;
 use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::CachedGrant;
@@ -16,7 +17,6 @@ use solar_core::render_binding::CachedRenderBinding;
 use solar_core::store::cache::Cache;
 use solar_core::store::pending::{PendingWrite, is_overdue, settle};
 use solar_core::targets::CachedTarget;
-use solar_core::time::backoff::FailedCheck;
 
 use crate::artifacts::{
     OPTIONS, a_binding, an_artifact, cache, confirmed, coordinates, next, owner, push, registry, seconds,

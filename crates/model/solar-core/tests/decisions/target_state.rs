@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use solar_core::access::failed_check::FailedCheck;
 use solar_core::charts::coordinates::Coordinates;
 use solar_core::naming::hash::PayloadHash;
 use solar_core::registry::CachedRegistry;
@@ -14,7 +15,6 @@ use solar_core::targets::{
     AssignedVersion, BindAnswer, HistoryLookUp, Known, REPEAT_AFTER, RecentAction, TargetPlan, TargetState,
     TargetStep,
 };
-use solar_core::time::backoff::FailedCheck;
 use solar_core::time::moment::Moment;
 
 use crate::model::{Model, name};

@@ -10,10 +10,10 @@ use solar_api::conditions::{
     removing, render_task, report_problem, rolled_out, target_resolved, values_valid,
 };
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::effect;
 use solar_core::store::cache::Cache;
-use solar_core::targets::HoldReason;
 
 use crate::cause::{Cause, Explanation, Object};
 use crate::escape::word;

@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
-use solar_core::targets::{CachedTarget, HoldReason, message_of};
+use solar_core::reporting::wording::counted;
+use solar_core::targets::{CachedTarget, message_of};
 
 use super::{Finding, Severity};
-use crate::fleet::{Phase, counted};
+use crate::phase::Phase;
 use crate::{Snapshot, advice};
 
 /// What a Target's own condition `Ready` says about its holds.

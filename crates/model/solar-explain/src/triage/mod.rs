@@ -24,13 +24,13 @@ use serde::{Serialize, Serializer};
 use solar_api::Stall;
 use solar_api::conditions::{chart_available, installed, removing};
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::counted;
 use solar_core::rollout::target_name;
 use solar_core::store::cache::Cache;
 
 pub use self::severity::Severity;
 pub(crate) use self::warnings::UNBOUND;
 use crate::advice::{self, Advice};
-use crate::fleet::counted;
 use crate::{Cause, Explanation, Notice, Object, Snapshot};
 
 /// One thing that needs attention. A Target can have a part in several.

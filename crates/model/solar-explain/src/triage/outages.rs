@@ -11,7 +11,8 @@ use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Chart, TroubleKind};
 
 use super::{Finding, Severity};
-use crate::fleet::{Phase, State};
+use crate::fleet::State;
+use crate::phase::Phase;
 use crate::{Cause, Explanation, Snapshot, advice};
 
 /// What the Targets of one finding have in common.

@@ -6,13 +6,14 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde::Serialize;
 use solar_api::conditions::{chart_available, installed};
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::release::{CachedRelease, ReleaseState};
 use solar_core::reporting::condition;
+use solar_core::reporting::wording::counted;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
-use solar_core::targets::HoldReason;
 
-use crate::fleet::{Phase, counted};
+use crate::phase::Phase;
 
 /// The severities, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant;
 use solar_core::release::CachedRelease;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::target_report::trust;
-use solar_core::targets::HoldReason;
 
 use super::{Finding, Severity};
 use crate::{Object, Snapshot, releases};

@@ -7,9 +7,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use super::confirmation::Confirmation;
-use super::held::HoldReason;
 use crate::charts::layout;
 use crate::charts::payload::{Excess, Field};
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::hash::{PayloadHash, hash8};
 use crate::naming::object::{Meta, ObjectName, annotation, creation_time};
 use crate::store::actor::ActorKind;

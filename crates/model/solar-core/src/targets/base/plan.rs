@@ -12,6 +12,7 @@ use super::acceptance::Acceptance;
 use super::begun::Begun;
 use super::confirm::KnownBindings;
 use super::installation::{Installation, Known};
+use crate::access::failed_check::FailedCheck;
 use crate::access::pull_access::PullAccess;
 use crate::charts::coordinates::Coordinates;
 use crate::delivery::Delivery;
@@ -20,7 +21,6 @@ use crate::naming::object::{ObjectName, Revision};
 use crate::relations::share::Share;
 use crate::render_binding::Replaced;
 use crate::reporting::event::NewEvent;
-use crate::time::backoff::FailedCheck;
 
 /// Options for Targets, set once at start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

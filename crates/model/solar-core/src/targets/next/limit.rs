@@ -4,10 +4,10 @@
 //! the cache shows that. From then on every other Target counts it: by that status, and later by the record in its chart.
 
 use super::facts::{Facts, Losses};
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::ObjectName;
 use crate::relations::share::Share;
 use crate::render_task::InstalledRelease;
-use crate::targets::base::held::HoldReason;
 
 /// The reasons for which a Target counts as about to lose a workload.
 pub(crate) const LEAVING: [HoldReason; 3] =

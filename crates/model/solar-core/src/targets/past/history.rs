@@ -6,13 +6,13 @@ use jiff::Timestamp;
 
 use super::{predecessors, provenance};
 use crate::charts::layout;
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::targets::base::cached::CachedTarget;
-use crate::targets::base::held::HoldReason;
 use crate::targets::base::installation::{Installation, Known};
 
 /// The bootstrap charts of one Target name in a registry.

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, installed, releases_rendered};
 
+use crate::delivery::hold_reason::HoldReason;
 use crate::reporting::condition::{self, Status};
 use crate::reporting::event::NewEvent;
 use crate::store::table::IndexKey;
 use crate::targets::base::events::warning;
-use crate::targets::base::held::HoldReason;
 use crate::targets::base::plan::TargetStep;
 use crate::targets::base::view::View;
 use crate::targets::bootstrap::chart::BootstrapState;

@@ -12,6 +12,7 @@ use solar_api::conditions::{bootstrap_ready, ready, registry_resolved, token_exp
 use solar_api::{self as api, ChartState};
 
 use super::vanished::{self, Role};
+use crate::delivery::hold_reason::HoldReason;
 use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
 use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
@@ -20,7 +21,7 @@ use crate::reporting::condition::{self, Status, Wanted};
 use crate::rollout;
 use crate::store::table::IndexKey;
 use crate::target_report::{Chart, Contents, Silence, Trouble, TroubleKind, last_observation, standing};
-use crate::targets::base::held::{self, Effect, HoldReason};
+use crate::targets::base::held::{self, Effect};
 use crate::targets::base::owned::Owned;
 use crate::targets::base::view::View;
 use crate::targets::bootstrap::chart::{BootstrapState, Parts};

@@ -11,6 +11,7 @@ use solar_api::conditions::{accepted, bootstrap_ready, ready, target_resolved};
 use super::installed::push_time;
 use super::vanished;
 use crate::charts::layout;
+use crate::delivery::hold_reason::HoldReason;
 use crate::delivery::{Baseline, Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
 use crate::naming::hash::PayloadHash;
 use crate::release::CachedRelease;
@@ -22,7 +23,7 @@ use crate::store::cache::Cache;
 use crate::store::table::{CachedObject as _, IndexKey};
 use crate::target_report::{last_observation, standing};
 use crate::targets::base::cached::CachedTarget;
-use crate::targets::base::held::{self, HoldReason};
+use crate::targets::base::held;
 
 /// Returns a delivery for each visible binding of `target`. If the reader may not see which content the Target has, the
 /// delivery has none, and is `Rendered`.

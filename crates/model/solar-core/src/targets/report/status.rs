@@ -5,11 +5,11 @@ use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, installed, ready};
 
 use super::{conditions, vanished};
+use crate::delivery::hold_reason::HoldReason;
 use crate::reporting::condition::{self, Status, Wanted};
 use crate::reporting::summary::Summary;
 use crate::targets::base::cached::CachedTarget;
 use crate::targets::base::held;
-use crate::targets::base::held::HoldReason;
 use crate::targets::base::owned::Owned;
 use crate::targets::base::plan::TargetStep;
 use crate::targets::base::view::View;

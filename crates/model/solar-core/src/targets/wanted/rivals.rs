@@ -2,6 +2,7 @@
 
 use super::releases::{BoundRelease, repository};
 use super::unaccepted::Names;
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::identity::{Identity, Workload};
 use crate::naming::object::ObjectName;
 use crate::profile::{self, BindingStep};
@@ -10,7 +11,6 @@ use crate::relations::grant::allowed;
 use crate::relations::resolver;
 use crate::release::CachedRelease;
 use crate::store::table::IndexKey;
-use crate::targets::base::held::HoldReason;
 use crate::targets::base::view::View;
 use crate::targets::past::Past;
 

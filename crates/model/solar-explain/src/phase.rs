@@ -1,14 +1,33 @@
-//! How much a condition matters. Commands and pages judge conditions only here.
+//! What an object needs, and so how much a condition matters. Commands and pages judge conditions only here.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use serde::Serialize;
 use solar_api::conditions::{
     accepted, available, deletion_blocked, discovered, following, installed, ready, releases_resolved,
     removing, render_task, rolled_out, summary,
 };
 
-use crate::fleet::Phase;
+/// What an object needs, in the order in which to look at it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Phase {
+    /// It needs the action of a user, or a successful retry.
+    Failed,
+    /// Its cluster does not report.
+    Silent,
+    /// Charts are being rendered or installed.
+    Updating,
+    /// It waits on purpose: it is suspended, has no Releases, needs an approval, or is outside its window.
+    Idle,
+    /// Nothing.
+    #[default]
+    Ready,
+}
 
 impl Phase {
+    /// All phases, in their order.
+    pub const ALL: [Self; 5] = [Self::Failed, Self::Silent, Self::Updating, Self::Idle, Self::Ready];
+
     /// Returns what an object of `kind` needs because of `condition`.
     #[allow(clippy::unnested_or_patterns, reason = "each line is a row of the table")]
     pub fn of(kind: &str, condition: &Condition) -> Self {

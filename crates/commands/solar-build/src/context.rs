@@ -1,0 +1,32 @@
+//! What all steps of one build share.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use crate::helm::{self, Access};
+use crate::parallel::lock;
+use crate::programs::Programs;
+use crate::root::Root;
+
+pub(crate) struct Context<'a> {
+    pub root: Root,
+    pub programs: &'a Programs,
+    pub access: Access<'a>,
+    pub dependencies: helm::Dependencies,
+    /// The values files that Releases name.
+    pub values_files: Mutex<BTreeSet<PathBuf>>,
+    /// The files and folders from which charts are made.
+    pub used: Mutex<BTreeSet<PathBuf>>,
+    pub warnings: Mutex<BTreeSet<String>>,
+}
+
+impl Context<'_> {
+    pub fn warn(&self, warning: String) {
+        lock(&self.warnings).insert(warning);
+    }
+
+    pub fn note_use(&self, path: &Path) {
+        lock(&self.used).insert(path.to_owned());
+    }
+}

@@ -1,0 +1,108 @@
+//! The reasons for which a Target holds a workload, as its status names them.
+
+use std::fmt;
+
+use solar_api as api;
+
+/// `status.held[].reason`: what other actors and commands need to know of a cause.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum HoldReason {
+    /// The content of the Release is at fault. Only this reason makes a delivery [`State::Blocked`](super::State::Blocked).
+    Faulty,
+    /// Something else is wrong, so the delivery is [`State::Stopped`](super::State::Stopped). The word in the status is `Blocked`.
+    Stopped,
+    /// A restore has made it older than its workload.
+    Restored,
+    /// A check of its ReferenceGrant has failed.
+    CheckFailed,
+    /// More Targets would uninstall it than `maxUninstalls` allows.
+    TooManyUninstalls,
+    /// A restore may have unbound or displaced it.
+    UnbindingNotSeen,
+    /// A binding that cannot be followed may be meant for it.
+    MaybeBound,
+    /// No report shows that `helm.keep` protects its objects.
+    KeepNotApplied,
+    /// A check of its ReferenceGrant has no result.
+    AwaitingCheck,
+    /// It waits for another Release.
+    Waiting,
+    /// It is unbound, and the removal delay is not over.
+    RemovalDelay,
+    /// It is filtered, and has never run there.
+    NotAccepted,
+    /// Its removal goes ahead, or it gives way.
+    Leaving,
+}
+
+/// Prints the word in the status, so that debug dumps agree with the objects.
+impl fmt::Debug for HoldReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}
+
+impl HoldReason {
+    /// An alias for users of the library crates, which expose this type through the cache.
+    #[deprecated(note = "use `HoldReason::Stopped`")]
+    #[expect(non_upper_case_globals, reason = "it stands for a variant")]
+    pub const Blocked: Self = Self::Stopped;
+
+    /// All reasons, the most urgent first.
+    pub const ALL: [Self; 13] = [
+        Self::Faulty,
+        Self::Stopped,
+        Self::Restored,
+        Self::CheckFailed,
+        Self::TooManyUninstalls,
+        Self::UnbindingNotSeen,
+        Self::MaybeBound,
+        Self::KeepNotApplied,
+        Self::AwaitingCheck,
+        Self::Waiting,
+        Self::RemovalDelay,
+        Self::NotAccepted,
+        Self::Leaving,
+    ];
+
+    /// The reasons that a RolloutCheck ends.
+    pub const OF_CHECKS: [Self; 2] = [Self::CheckFailed, Self::AwaitingCheck];
+
+    /// Returns the word in the status.
+    pub fn as_str(self) -> &'static str {
+        use api::conditions::{deliverable, removing};
+        match self {
+            Self::Faulty => "Faulty",
+            Self::Stopped => "Blocked",
+            Self::Restored => "Restored",
+            Self::TooManyUninstalls => removing::TOO_MANY_UNINSTALLS,
+            Self::UnbindingNotSeen => removing::UNBINDING_NOT_SEEN,
+            Self::MaybeBound => removing::MAYBE_BOUND,
+            Self::KeepNotApplied => removing::KEEP_NOT_APPLIED,
+            Self::CheckFailed => deliverable::CHECK_FAILED,
+            Self::AwaitingCheck => deliverable::AWAITING_CHECK,
+            Self::Waiting => "Waiting",
+            Self::RemovalDelay => "RemovalDelay",
+            Self::NotAccepted => "NotAccepted",
+            Self::Leaving => "Leaving",
+        }
+    }
+
+    /// Returns the reason of an item in the status. An unknown reason counts as `Stopped`.
+    pub fn of(held: &api::HeldRelease) -> Self {
+        Self::ALL.into_iter().find(|reason| reason.as_str() == held.reason).unwrap_or(Self::Stopped)
+    }
+
+    /// Like [`Self::of`], but a workload that gives way counts as `RemovalDelay` during that delay. People can still stop both.
+    pub fn as_shown(held: &api::HeldRelease) -> Self {
+        if held.until.is_some() { Self::RemovalDelay } else { Self::of(held) }
+    }
+
+    /// Returns whether `confirm-removal` ends the wait.
+    pub fn awaits_confirmation(self) -> bool {
+        matches!(
+            self,
+            Self::TooManyUninstalls | Self::UnbindingNotSeen | Self::MaybeBound | Self::KeepNotApplied
+        )
+    }
+}
