@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
@@ -12,6 +11,7 @@ use serde_json::Value;
 use solar_cluster::{Connection, explain};
 use solar_convert::{Cluster, Disk, File, KINDS, Options, Repository, Write, is_own, normalize, slug};
 use solar_fleet::Problem;
+use solar_process::git::Git;
 use solar_terminal::{say, warning};
 
 use crate::cli::args::connection::{ConnectArgs, namespace_name};
@@ -260,9 +260,7 @@ impl Disk for Local {
     }
 
     fn commit(&self, folder: &Path) -> Option<String> {
-        let mut git = Command::new("git");
-        git.current_dir(folder).args(["describe", "--always", "--dirty", "--abbrev=64", "--exclude=*"]);
-        let output = git.output().ok().filter(|it| it.status.success())?;
-        Some(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        runtime.block_on(Git::at(folder).head()).ok()?
     }
 }

@@ -6,12 +6,12 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use solar_process::git;
 use tempfile::TempDir;
-use tokio::process::Command;
 use tokio_util::sync::CancellationToken;
 
 use crate::programs::Programs;
-use crate::{Sources, git, root};
+use crate::{Sources, root};
 
 /// The files of a commit, in a folder that is removed when this is dropped.
 #[derive(Debug)]
@@ -25,18 +25,6 @@ pub struct Commit {
     pub(crate) absent: BTreeSet<PathBuf>,
     /// Whether the checkout is known to lack this commit in its history.
     pub is_ahead: bool,
-}
-
-fn git(
-    programs: &Programs,
-    top: &Path,
-    index: Option<&Path>,
-    arguments: &[&OsStr],
-) -> Result<Vec<u8>, String> {
-    let mut command = Command::new("git");
-    command.args(["--no-optional-locks", "-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false"]);
-    command.args(arguments).current_dir(top).envs(index.map(|it| ("GIT_INDEX_FILE", it)));
-    programs.run(&mut command).map_err(|why| why.describe("`git` is not on the PATH"))
 }
 
 /// Returns `path` without links, as far as it exists.
@@ -60,12 +48,9 @@ impl Commit {
         let top =
             git::top(&real(path)).ok_or_else(|| format!("{} is not in a git checkout", path.display()))?;
         let programs = Programs::new(timeout, cancel.clone())?;
-        let ask = |arguments: &[&str]| {
-            let answer = git(&programs, &top, None, &arguments.iter().map(OsStr::new).collect::<Vec<_>>());
-            answer.map(|it| String::from_utf8_lossy(&it).trim().to_owned())
-        };
-        let is_shallow = ask(&["rev-parse", "--is-shallow-repository"])? == "true";
-        let hash = ask(&["rev-parse", "--verify", "--end-of-options", &format!("{revision}^{{commit}}")]).map_err(|_| {
+        let git = programs.git(&top);
+        let is_shallow = programs.ask(git.is_shallow())?;
+        let hash = programs.ask(git.resolve(revision)).ok().flatten().ok_or_else(|| {
             if is_shallow {
                 format!(
                     "this clone is shallow, and lacks the commit {revision}: fetch that commit, or run `git fetch --unshallow`"
@@ -74,8 +59,10 @@ impl Commit {
                 format!("git knows no commit {revision}: check its name, or fetch it")
             }
         })?;
-        let is_ahead =
-            !is_shallow && ask(&["rev-list", "-1", &hash, "^HEAD", "--"]).is_ok_and(|it| !it.is_empty());
+        let is_ahead = !is_shallow
+            && programs
+                .ask(git.run(&["rev-list", "-1", &hash, "^HEAD", "--"]))
+                .is_ok_and(|it| !it.is_empty());
 
         let unwritable = |error: std::io::Error| format!("a temporary folder cannot be written: {error}");
         let folder = tempfile::Builder::new().prefix("solar-plan-").tempdir().map_err(unwritable)?;
@@ -142,7 +129,9 @@ fn extract(
     let place = store
         .map(|it| vec!["--git-dir".as_ref(), it.as_os_str(), "--work-tree=.".as_ref()])
         .unwrap_or_default();
-    let run = |arguments: &[&OsStr]| git(programs, top, Some(index), &[&place[..], arguments].concat());
+    let whole = ["-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false"].map(OsStr::new);
+    let git = programs.git(top).with_index(index);
+    let run = |arguments: &[&OsStr]| programs.ask(git.run(&[&whole[..], &place, arguments].concat()));
     let mut prefix = OsString::from("--prefix=");
     prefix.extend([copy.as_os_str(), "/".as_ref()]);
     run(&["read-tree", hash].map(OsStr::new))?;

@@ -36,6 +36,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::Value;
+use solar_process::git::top;
 pub use solar_render::folder::Package;
 use tokio_util::sync::CancellationToken;
 
@@ -43,8 +44,7 @@ pub use self::built::{Chart, Object};
 pub use self::commit::Commit;
 use self::context::Context;
 use self::folder::Recipe;
-use self::git::Checkout;
-pub use self::git::{public_address, top as top_of_checkout};
+use self::git::WorkTree;
 pub use self::helm::{Access, PlainHttp};
 pub use self::kustomize::without_quotes;
 use self::parallel::lock;
@@ -128,14 +128,13 @@ fn open_root(
     sources: &Sources,
     options: &Options<'_>,
     programs: &Programs,
-) -> Result<(Root, Option<Checkout>), String> {
+) -> Result<(Root, Option<WorkTree>), String> {
     let real =
         |path: &Path| path.canonicalize().map_err(|error| format!("cannot read {}: {error}", path.display()));
     let named = options.root.map(real).transpose().map_err(|why| format!("--root: {why}"))?;
     let start = real(sources.start())?;
-    let checkout =
-        git::top(&start).or_else(|| git::top(named.as_deref()?)).filter(|_| options.commit.is_none());
-    let checkout = checkout.map(|top| Checkout::read(top, programs)).transpose()?;
+    let checkout = top(&start).or_else(|| top(named.as_deref()?)).filter(|_| options.commit.is_none());
+    let checkout = checkout.map(|top| WorkTree::read(top, programs)).transpose()?;
     let path = match named.or_else(|| Some(checkout.as_ref()?.top.clone())) {
         Some(path) => path,
         None => real(Path::new("."))?,
@@ -154,7 +153,7 @@ fn build_all(
     context: &Context<'_>,
     sources: &Sources,
     options: &Options<'_>,
-    checkout: Option<&Checkout>,
+    checkout: Option<&WorkTree>,
 ) -> Result<Vec<Object>, Vec<String>> {
     let mut errors = Vec::new();
     let mut files = selection::candidates(context, sources, options.output, &mut errors);

@@ -1,7 +1,9 @@
 //! Runs Helm, kustomize and git from blocking code, a few at a time, and describes their failures.
 
+use std::path::Path;
 use std::time::Duration;
 
+use solar_process::git::Git;
 use solar_process::{Failure as Cause, Limits, without_credentials};
 use tokio::process::Command;
 use tokio::runtime::Runtime;
@@ -49,14 +51,33 @@ impl Programs {
     /// Returns what `command` prints. The program and its children have ended when it returns.
     pub fn run(&self, command: &mut Command) -> Result<Vec<u8>, Failure> {
         let name = command.as_std().get_program().display().to_string();
+        // Helm and kustomize run git for remote dependencies.
         command.env("GIT_TERMINAL_PROMPT", "0");
-        let limits = Limits { time: self.timeout, output: MAX_OUTPUT, memory: None };
-        let printed = self.runtime.block_on(async {
+        self.wait(&name, solar_process::run(command, self.limits(), self.cancel.cancelled()))
+    }
+
+    /// Returns git in `folder`, with the limits of all programs. [`Self::ask`] runs its calls.
+    pub fn git(&self, folder: &Path) -> Git {
+        Git::at(folder).within(self.limits(), self.cancel.clone())
+    }
+
+    /// Returns the result of a `call` of git, or a sentence about its failure.
+    pub fn ask<T>(&self, call: impl Future<Output = Result<T, Cause>>) -> Result<T, String> {
+        self.wait("git", call).map_err(|why| why.describe("`git` is not on the PATH"))
+    }
+
+    fn limits(&self) -> Limits {
+        Limits { time: self.timeout, output: MAX_OUTPUT, memory: None }
+    }
+
+    /// Runs a `call` of the program `name` once a slot is free.
+    fn wait<T>(&self, name: &str, call: impl Future<Output = Result<T, Cause>>) -> Result<T, Failure> {
+        let result = self.runtime.block_on(async {
             let _slot =
                 self.cancel.run_until_cancelled(self.slots.acquire()).await.ok_or(Cause::Interrupted)?;
-            solar_process::run(command, limits, self.cancel.cancelled()).await
+            call.await
         });
-        printed.map_err(|cause| self.failure(&name, cause))
+        result.map_err(|cause| self.failure(name, cause))
     }
 
     fn failure(&self, name: &str, cause: Cause) -> Failure {

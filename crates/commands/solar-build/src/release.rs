@@ -13,7 +13,7 @@ use solar_core::charts::values::PerCluster;
 use crate::built::{Chart, DEFAULT_NAMESPACE, Object};
 use crate::context::Context;
 use crate::folder::{self, Kind, Objects, Recipe};
-use crate::git::Checkout;
+use crate::git::WorkTree;
 use crate::spec::{
     check_variables, doubts_in_settings, judges_external_secrets, layers, listed_variables, patches,
     paths_set_later, variant_doubts,
@@ -212,7 +212,7 @@ impl Request {
         mut self,
         context: &Context<'_>,
         packages: &BTreeMap<Recipe, Result<Arc<Package>, Vec<String>>>,
-        checkout: Option<&Checkout>,
+        checkout: Option<&WorkTree>,
     ) -> Result<Object, Vec<String>> {
         let mut chart = None;
         match self.recipe.as_ref().and_then(|recipe| packages.get(recipe)) {
@@ -284,7 +284,7 @@ impl Request {
             .map_or(Ok(()), |why| Err(format!("{}: {why}", self.title())))
     }
 
-    fn annotate(&mut self, context: &Context<'_>, checkout: Option<&Checkout>) -> Result<(), String> {
+    fn annotate(&mut self, context: &Context<'_>, checkout: Option<&WorkTree>) -> Result<(), String> {
         let mut added = checkout.map(|it| it.annotations.clone()).unwrap_or_default();
         if let Some(folder) = &self.folder {
             added.push((SOURCE_FOLDER_ANNOTATION, context.root.show(folder)));

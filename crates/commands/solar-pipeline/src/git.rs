@@ -3,12 +3,9 @@
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use solar_process::{Failure, Limits, without_credentials};
-use tokio::process::Command;
-
-const LIMITS: Limits = Limits { time: Duration::from_mins(2), output: 64 << 20, memory: None };
+use solar_process::git::{self, Git};
+use solar_process::{Failure, without_credentials};
 
 /// Returns the first digits of a commit, for messages.
 pub fn short(commit: &str) -> &str {
@@ -25,20 +22,13 @@ pub struct Checkout {
 impl Checkout {
     /// Returns the checkout in which `path` lies.
     pub fn around(path: &Path) -> Option<Self> {
-        Some(Self { top: solar_build::top_of_checkout(&path.canonicalize().ok()?)? })
+        Some(Self { top: git::top(&path.canonicalize().ok()?)? })
     }
 
-    /// Returns what git prints, or `None` for the exit code 1, by which it says no.
-    async fn bytes(&self, arguments: &[&str]) -> Result<Option<Vec<u8>>, String> {
-        let mut command = Command::new("git");
-        command
-            .arg("--no-optional-locks")
-            .args(arguments)
-            .current_dir(&self.top)
-            .env("GIT_TERMINAL_PROMPT", "0");
-        let why = match solar_process::run(&mut command, LIMITS, std::future::pending()).await {
-            Ok(printed) => return Ok(Some(printed)),
-            Err(Failure::Exited { status, .. }) if status.code() == Some(1) => return Ok(None),
+    /// Returns the answer of git to a `question`, or a sentence about its failure.
+    async fn ask<T>(&self, question: impl AsyncFnOnce(&Git) -> Result<T, Failure>) -> Result<T, String> {
+        let why = match question(&Git::at(&self.top)).await {
+            Ok(answer) => return Ok(answer),
             Err(Failure::Exited { errors, .. }) => String::from_utf8_lossy(&errors)
                 .split_whitespace()
                 .map(without_credentials)
@@ -53,20 +43,9 @@ impl Checkout {
         Err(format!("cannot read the checkout {}: {why}", self.top.display()))
     }
 
-    async fn text(&self, arguments: &[&str]) -> Result<Option<String>, String> {
-        Ok(self.bytes(arguments).await?.map(|it| String::from_utf8_lossy(&it).trim().to_owned()))
-    }
-
     /// Returns the hash of the commit that `revision` names, if this clone has it.
     pub async fn resolve(&self, revision: &str) -> Result<Option<String>, String> {
-        self.text(&[
-            "rev-parse",
-            "--quiet",
-            "--verify",
-            "--end-of-options",
-            &format!("{revision}^{{commit}}"),
-        ])
-        .await
+        self.ask(async |git| git.resolve(revision).await).await
     }
 
     /// Returns whether `earlier` is `later`, or in its history. `None` if this clone lacks one of them. A shallow clone may wrongly
@@ -75,33 +54,32 @@ impl Checkout {
         let (Some(later), Some(earlier)) = (self.resolve(later).await?, self.resolve(earlier).await?) else {
             return Ok(None);
         };
-        Ok(Some(self.bytes(&["merge-base", "--is-ancestor", &earlier, &later]).await?.is_some()))
+        let arguments = ["merge-base", "--is-ancestor", &earlier, &later];
+        Ok(Some(self.ask(async |git| git.ask(&arguments).await).await?.is_some()))
     }
 
     /// Returns whether the clone lacks older commits.
     pub async fn is_shallow(&self) -> Result<bool, String> {
-        Ok(self.text(&["rev-parse", "--is-shallow-repository"]).await?.is_some_and(|it| it == "true"))
+        self.ask(Git::is_shallow).await
     }
 
     /// Returns whether a tracked file differs from HEAD.
     pub async fn has_edits(&self) -> Result<bool, String> {
-        Ok(self
-            .text(&["status", "--porcelain", "--untracked-files=no"])
-            .await?
-            .is_none_or(|it| !it.is_empty()))
+        self.ask(Git::has_edits).await
     }
 
     /// Returns the files that git neither tracks nor ignores.
     pub(crate) async fn untracked(&self) -> Result<Vec<PathBuf>, String> {
-        let listed =
-            self.bytes(&["ls-files", "-z", "--others", "--exclude-standard"]).await?.unwrap_or_default();
+        let listed = self
+            .ask(async |git| git.run(&["ls-files", "-z", "--others", "--exclude-standard"]).await)
+            .await?;
         let paths = listed.split(|byte| *byte == 0).filter(|it| !it.is_empty());
         Ok(paths.map(|it| self.top.join(OsStr::from_bytes(it))).collect())
     }
 
     /// Returns the host and the path of the remote `origin`.
     pub(crate) async fn repository(&self) -> Result<Option<String>, String> {
-        Ok(self.text(&["config", "--get", "remote.origin.url"]).await?.as_deref().and_then(repository))
+        Ok(self.ask(Git::origin).await?.as_deref().and_then(repository))
     }
 
     /// Returns the commits that are reverted after `base`, up to HEAD.
@@ -109,13 +87,13 @@ impl Checkout {
         let Some(base) = self.resolve(base).await? else { return Ok(Vec::new()) };
         let range = format!("{base}..HEAD");
         let log = ["log", "-z", "--topo-order", "--no-show-signature", "--format=%H %B", &range, "--"];
-        Ok(reverted(&self.text(&log).await?.unwrap_or_default()))
+        Ok(reverted(&self.ask(async |git| git.ask(&log).await).await?.unwrap_or_default()))
     }
 }
 
 /// Returns the same text for the addresses with SSH and with HTTPS of one repository.
 fn repository(remote: &str) -> Option<String> {
-    let address = solar_build::public_address(remote)?.to_lowercase();
+    let address = git::public_address(remote)?.to_lowercase();
     let (host, path) = match address.split_once("://") {
         Some((_, rest)) => rest.split_once('/')?,
         None => address.split_once(':')?,

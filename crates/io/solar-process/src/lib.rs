@@ -3,6 +3,8 @@
 //! The caller describes each [`Failure`], because it knows the flags and the input. This crate is an internal part of the program, and
 //! may change in any release.
 
+pub mod git;
+
 use std::io;
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
