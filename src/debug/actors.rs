@@ -15,12 +15,13 @@ use serde::Serialize;
 use solar_core::reporting::condition::fit_text;
 use solar_core::store::actor::{ActorKey, ActorKind};
 use solar_core::store::table::CachedObject;
+use solar_terminal::exact_age;
 use tokio::time::Instant;
 
 use super::filter::{Filter, Sort};
 use super::page::{Block, Document, Mark, Value};
 use super::parts::Parts;
-use super::times::{Times, between, short};
+use super::times::{Times, between};
 use super::waits::ITS_ACTOR;
 use super::{Content, VERSION, View, overview};
 use crate::actors::root::kinds::{self, ObjectKind};
@@ -232,7 +233,7 @@ impl Row {
             stage: None,
             waits_for: match (&hangs, &snapshot) {
                 (Some((what, since)), _) => {
-                    Some(format!("hangs: has not finished {what} for {}", short(times.age(*since))))
+                    Some(format!("hangs: has not finished {what} for {}", exact_age(times.age(*since))))
                 }
                 (None, Some(snapshot)) => waits_for(view.running, key.kind, snapshot),
                 (None, None) => None,
@@ -264,12 +265,12 @@ impl Row {
             self.kind.into(),
             Value::link(name.clone(), format!("/debug/actors/{}/{name}", self.kind)),
             Value::from(self.state).marked(if self.hangs { Mark::Bad } else { Mark::Plain }),
-            alive.map(|alive| short(between(alive.since, now))).into(),
+            alive.map(|alive| exact_age(between(alive.since, now))).into(),
             self.stage.clone().into(),
             self.waits_for.clone().into(),
             alive.and_then(|alive| alive.last_reason).unwrap_or_default().into(),
             alive.map(|alive| alive.failures.to_string()).into(),
-            self.next_wake.map(|wake| format!("in {}", short(between(now, wake)))).into(),
+            self.next_wake.map(|wake| format!("in {}", exact_age(between(now, wake)))).into(),
             Value::from(error).marked(if failures > 0 { Mark::Bad } else { Mark::Plain }),
         ]
     }

@@ -12,6 +12,7 @@ use solar_core::store::actor::{ActorKey, ActorKind};
 use solar_core::store::table::IndexKey;
 use solar_core::targets::TARGET;
 use solar_explain::Object;
+use solar_terminal::exact_age;
 use tokio::time::Instant;
 
 use super::actors::{Totals, hang, push_totals, visit};
@@ -21,7 +22,7 @@ use super::page::{Block, Document, Mark, Value};
 use super::parts::Parts;
 use super::problems::{self, EDITS, MAX_REMARKS, Problem, Remark, Survey};
 use super::rates::Rate;
-use super::times::{Times, between, short};
+use super::times::{Times, between};
 use super::waits::{Chain, Link, Sources};
 use super::{Content, VERSION, View};
 use crate::actors::root::{Running, State, kinds};
@@ -395,7 +396,7 @@ impl Content for Overview {
         page.blocks.extend(more(self.problem_count - self.problems.len(), "problems"));
         let at_least = if self.skipped_targets > 0 { "at least " } else { "" };
         let blockers = self.blockers.iter().map(|blocker| {
-            let since = blocker.since.map(|since| short(between(since, now)));
+            let since = blocker.since.map(|since| exact_age(between(since, now)));
             vec![
                 format!("{at_least}{}", blocker.waiting).into(),
                 blocker.what.as_str().into(),

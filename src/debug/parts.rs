@@ -9,11 +9,12 @@ use object_actors::Snapshot;
 use serde::Serialize;
 use solar_core::store::actor::ActorKind;
 use solar_core::targets::TARGET;
+use solar_terminal::exact_age;
 use tokio::time::Instant;
 
 use super::View;
 use super::page::{Document, Mark, Value};
-use super::times::{Times, between, short};
+use super::times::{Times, between};
 use crate::actors::shared::app::App;
 use crate::actors::shared::observed::{Observed, WatchName, WatchState};
 use crate::adapters::bucket::BURST;
@@ -349,7 +350,7 @@ impl Parts {
 
     /// Adds the parts to a page.
     pub fn show(&self, page: &mut Document, now: Timestamp) {
-        let age = |since: Timestamp| short(between(since, now));
+        let age = |since: Timestamp| exact_age(between(since, now));
         let jobs = self.renders.running.iter().map(|job| {
             let since = Value::from(age(job.since));
             vec![job.submitter.as_str().into(), since, job.doing.into(), job.host.clone().into()]
@@ -378,7 +379,7 @@ impl Parts {
                 watch.events.to_string().into(),
                 watch.errors.to_string().into(),
                 watch.restarts.to_string().into(),
-                short(watch.delay()).into(),
+                exact_age(watch.delay()).into(),
                 problem.unwrap_or_default(),
             ]
         });
@@ -427,13 +428,13 @@ impl Parts {
         let known = |number: Option<String>| number.unwrap_or_else(|| "unknown".to_owned());
         let mut facts = vec![
             ("Version", process.version.to_owned()),
-            ("Running for", short(Duration::from_secs(process.uptime_seconds))),
+            ("Running for", exact_age(Duration::from_secs(process.uptime_seconds))),
             ("Memory", known(process.memory_mib.map(|memory| format!("{memory} MiB")))),
             ("Threads", known(process.threads.map(|threads| threads.to_string()))),
             ("Open files", known(process.open_files.map(|files| files.to_string()))),
         ];
         if let Some(lease) = &self.lease {
-            let renewed = lease.renewed.map(|at| format!(", renewed {} ago", short(between(at, now))));
+            let renewed = lease.renewed.map(|at| format!(", renewed {} ago", exact_age(between(at, now))));
             let holder = if lease.holder.is_empty() { "nobody" } else { &lease.holder };
             facts.push((
                 "Lease",

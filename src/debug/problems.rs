@@ -7,12 +7,14 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde::Serialize;
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::and_more;
 use solar_core::store::actor::ActorKey;
 use solar_explain::advice::{self, Advice};
+use solar_terminal::exact_age;
 
 use super::page::{Mark, Value, advice_lines};
 use super::parts::{Parts, Watch};
-use super::times::{between, short};
+use super::times::between;
 use super::waits::{Chain, ITS_ACTOR, Link};
 
 /// Work in progress is a problem after this time.
@@ -227,7 +229,7 @@ fn late_watches(watches: &[Watch]) -> Option<Problem> {
     Some(Problem {
         severity: Severity::Slow,
         title: format!("{} {verb} changes late", subject(&late)),
-        cause: format!("A write of the controller was visible only after {}", short(longest)),
+        cause: format!("A write of the controller was visible only after {}", exact_age(longest)),
         since: late.iter().filter_map(|watch| watch.delayed_since).min(),
         affected: 0,
         chain: Vec::new(),
@@ -245,7 +247,7 @@ fn subject(watches: &[&Watch]) -> String {
     match watches.len() {
         1 => format!("The watch of {}", names[0]),
         2 => format!("The watches of {}", names.join(" and ")),
-        many => format!("The watches of {} and {} more", names.join(", "), many - 2),
+        many => format!("The watches of {}", and_more(&names, many)),
     }
 }
 
@@ -384,11 +386,11 @@ impl Problem {
     pub fn lines(&self, now: Timestamp) -> Vec<(&'static str, Value)> {
         let mut lines = vec![("why", Value::from(self.cause.as_str()))];
         if let Some(since) = self.since {
-            lines.push(("since", format!("{} ({since:.0})", short(between(since, now))).into()));
+            lines.push(("since", format!("{} ({since:.0})", exact_age(between(since, now))).into()));
         }
         let report = self.chain.iter().find(|link| link.is("TargetReport"));
         if let Some(observed) = report.and_then(|report| report.since) {
-            lines.push(("reported", format!("{} ago", short(between(observed, now))).into()));
+            lines.push(("reported", format!("{} ago", exact_age(between(observed, now))).into()));
         }
         if self.chain.len() > 1 {
             let links: Vec<_> = self.chain.iter().map(|link| link.what.as_str()).collect();

@@ -10,12 +10,13 @@ use solar_core::profile::PROFILE_BINDINGS;
 use solar_core::store::actor::{ActorKey, ActorKind};
 use solar_core::store::table::CachedObject;
 use solar_core::targets::restore_labels::RESTORE;
+use solar_terminal::exact_age;
 
 use super::actors::{COLUMNS, Row, stage};
 use super::compare::Comparison;
 use super::page::{Document, Mark, Value, advice_lines};
 use super::parts::Parts;
-use super::times::{Times, between, short};
+use super::times::{Times, between};
 use super::waits::Chain;
 use super::{Content, VERSION, View, compare, overview};
 use crate::actors::root::Running;
@@ -222,7 +223,7 @@ fn next_steps(app: &App, actors: &[ActorKey]) -> Vec<String> {
 impl Content for Story {
     fn document(&self) -> Document {
         let now = self.time;
-        let age = |since: Timestamp| short(between(since, now));
+        let age = |since: Timestamp| exact_age(between(since, now));
         let state = self.waits.links.first().map_or("", |link| &link.state);
         let mark = if self.waits.is_broken { Mark::Bad } else { Mark::Plain };
         let mut page = Document {

@@ -1,11 +1,8 @@
 //! Prints a page as plain text.
 
-use solar_terminal::{Color, Terminal};
+use solar_terminal::{Cell, Color, Terminal};
 
 use super::page::{Block, Document, Mark, Value};
-
-/// The widest column that others are aligned to. A longer value shifts the rest of its line.
-const WIDEST: usize = 60;
 
 /// Returns the page as text for `terminal`.
 pub fn print(page: &Document, terminal: Terminal) -> String {
@@ -40,12 +37,16 @@ fn shown(value: &Value) -> Value {
     if value.text.is_empty() { "-".into() } else { value.clone() }
 }
 
-fn painted(value: &Value, terminal: Terminal) -> String {
+fn color(value: &Value) -> Option<Color> {
     match value.mark {
-        Mark::Good => terminal.paint(Color::Good, &value.text),
-        Mark::Bad => terminal.paint(Color::Bad, &value.text),
-        Mark::Plain | Mark::Code => value.text.clone(),
+        Mark::Good => Some(Color::Good),
+        Mark::Bad => Some(Color::Bad),
+        Mark::Plain | Mark::Code => None,
     }
+}
+
+fn painted(value: &Value, terminal: Terminal) -> String {
+    color(value).map_or_else(|| value.text.clone(), |color| terminal.paint(color, &value.text))
 }
 
 fn line(text: &mut String, line: &str) {
@@ -55,24 +56,12 @@ fn line(text: &mut String, line: &str) {
 
 /// Prints rows with aligned columns.
 fn columns<R: AsRef<[Value]>>(text: &mut String, rows: &[R], terminal: Terminal) {
-    let length = |value: &Value| value.text.chars().count();
-    let mut widths: Vec<usize> = Vec::new();
-    for row in rows {
-        for (column, value) in row.as_ref().iter().enumerate() {
-            widths.resize(widths.len().max(column + 1), 0);
-            if length(value) <= WIDEST {
-                widths[column] = widths[column].max(length(value));
-            }
-        }
-    }
-    for row in rows {
-        let mut printed = String::new();
-        for (value, width) in row.as_ref().iter().zip(&widths) {
-            printed += &painted(value, terminal);
-            printed += &" ".repeat(width.saturating_sub(length(value)) + 2);
-        }
-        line(text, &printed);
-    }
+    let cell = |value: &Value| match color(value) {
+        Some(color) => Cell::colored(&value.text, color),
+        None => Cell::from(&value.text),
+    };
+    let rows: Vec<_> = rows.iter().map(|row| row.as_ref().iter().map(cell).collect()).collect();
+    text.push_str(&solar_terminal::columns(&rows, terminal));
 }
 
 #[cfg(test)]

@@ -9,12 +9,13 @@ use solar_build::{Object, Sources};
 use solar_cluster::Connection;
 use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
+use solar_explain::escape::word;
 use solar_pipeline::apply::{self, Failure, Flags, Job, Line, MAX_ERRORS, Origin, Outcome};
 use solar_pipeline::record::{DEFAULT_SET, Set};
 use solar_pipeline::wait::{Format, Which};
 use solar_plan::{Builder, Place};
 use solar_terminal::interruption::interruptible;
-use solar_terminal::{duration, say, shell_word, warn, warning};
+use solar_terminal::{duration, say, warn, warning};
 use tokio_util::sync::CancellationToken;
 
 use super::build::{self, Prefix};
@@ -157,7 +158,7 @@ impl ApplyArgs {
     /// Returns this command for a single file, and without `--prune`.
     fn for_one_file(&self) -> String {
         let file = |flag: &str, path: &Option<PathBuf>| {
-            path.as_ref().map(|it| format!("--{flag} {}", shell_word(it.display())))
+            path.as_ref().map(|it| format!("--{flag} {}", word(&it.to_string_lossy())))
         };
         let words = [
             Some(format!("{} apply -f FILE", solar_terminal::program::program_name())),
@@ -169,7 +170,7 @@ impl ApplyArgs {
             file("registry-ca-file", &self.registries.registry_ca_file),
             file("root", &self.root),
             file("kubeconfig", &self.connect.kubeconfig),
-            self.connect.context.as_ref().map(|it| format!("--context {}", shell_word(it))),
+            self.connect.context.as_ref().map(|it| format!("--context {}", word(it))),
         ];
         words.into_iter().flatten().collect::<Vec<_>>().join(" ")
     }

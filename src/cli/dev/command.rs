@@ -13,7 +13,7 @@ use kube_embedded::Server;
 use oci_embedded::{Access, Behaviour, RegistryStore};
 use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::naming::object::ObjectName;
-use solar_terminal::{duration, say, shell_word};
+use solar_terminal::{duration, say};
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
@@ -34,6 +34,7 @@ use crate::http::endpoints::{Endpoints, Serving};
 use crate::runtime::signals::Signals;
 use crate::runtime::{Failure, threads};
 use object_actors::{Died, Spawner, TaskHandle};
+use solar_explain::escape::word;
 use solar_terminal::program::program_name;
 
 /// Flags of `dev`.
@@ -428,11 +429,11 @@ fn not_ready(timeout: Duration, running: &Running, expected: &[ObjectName]) -> S
 
 /// Returns the end of the output: the address of the web page, and how to go on in a second terminal.
 fn next_steps(Stack { kubeconfig, ui_address, debug_url, .. }: &Stack) -> String {
-    let kubeconfig = shell_word(kubeconfig.display());
-    let debug = debug_url.as_ref().map(|url| format!(" SOLAR_DEBUG_ADDRESS={}", shell_word(url)));
+    let kubeconfig = word(&kubeconfig.to_string_lossy());
+    let debug = debug_url.as_ref().map(|url| format!(" SOLAR_DEBUG_ADDRESS={}", word(url)));
     let debug = debug.unwrap_or_default();
     // As it was started, because it may not be in the PATH.
-    let program = shell_word(std::env::args().next().unwrap_or_else(|| program_name().to_owned()));
+    let program = word(&std::env::args().next().unwrap_or_else(|| program_name().to_owned()));
     format!(
         "
 The fleet on http://{ui_address}/

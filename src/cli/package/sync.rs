@@ -25,6 +25,7 @@ use solar_core::package_revision::{
     ContentMeta, content_hash, content_size, files_patch, new_content, workspace,
 };
 use solar_core::reporting::condition::{self, Status};
+use solar_core::reporting::wording;
 use solar_terminal::say;
 
 use crate::adapters::kubernetes::Problem;
@@ -145,9 +146,7 @@ fn changed<'h>(version: &'h Hashes, others: &[&'h Hashes]) -> BTreeSet<&'h str> 
 
 /// Names the first files.
 fn listed(paths: &BTreeSet<&str>) -> String {
-    let names: Vec<_> = paths.iter().copied().take(MAX_NAMED).collect();
-    let more = paths.len() - names.len();
-    if more > 0 { format!("{} and {more} more", names.join(", ")) } else { names.join(", ") }
+    wording::listed(paths, MAX_NAMED)
 }
 
 impl ClusterArgs {

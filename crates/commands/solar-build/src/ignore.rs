@@ -7,6 +7,7 @@ use std::path::Path;
 
 use regex::Regex;
 use serde_json::Value;
+use solar_core::reporting::wording::and_more;
 
 use crate::context::Context;
 use crate::root::Entry;
@@ -141,12 +142,9 @@ pub(crate) fn apply(
         }
         let mut listed = entries.iter().filter(|it| matters(&it.name)).filter_map(ignored_by);
         if let Some((file, first)) = listed.next() {
-            let more = Some(listed.count())
-                .filter(|it| *it > 0)
-                .map(|it| format!(" and {it} more"))
-                .unwrap_or_default();
+            let names = and_more(&[first], 1 + listed.count());
             context.warn(format!(
-                "{file} lists {first}{more}, but has no effect: add {name} to spec.chart.ignoreFiles, which also deletes \
+                "{file} lists {names}, but has no effect: add {name} to spec.chart.ignoreFiles, which also deletes \
                  such objects from the clusters"
             ));
         }

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
+use solar_core::reporting::escape::word;
+
 use crate::application::Application;
-use crate::kubectl::word;
 use crate::scan::{self, Reader, Scan};
 use crate::{Options, slug};
 

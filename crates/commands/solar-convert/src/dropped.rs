@@ -6,11 +6,12 @@
 use std::collections::BTreeSet;
 
 use serde_json::json;
+use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Kind};
 use crate::input::Object;
 use crate::json::text;
-use crate::kubectl::{arguments, context, get, owned_by, until, word};
+use crate::kubectl::{arguments, context, get, owned_by, until};
 use crate::order::Waiter;
 
 /// A template that prints the line which makes a list count.

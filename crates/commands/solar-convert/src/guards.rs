@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Kind};
 use crate::checkout::relative;
 use crate::input::Object;
 use crate::json::items;
-use crate::kubectl::{SKIP_RECONCILE, batches, get, owned_by, word};
+use crate::kubectl::{SKIP_RECONCILE, batches, get, owned_by};
 use crate::{File, Options, registries};
 
 /// Does to each line what [`solar_core::access::host::normalise`] does to the name of a host.

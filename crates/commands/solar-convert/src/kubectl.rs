@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Kind};
 use crate::family::ancestors;
@@ -14,13 +15,6 @@ const MANAGER: &str = "--field-manager=flux-client-side-apply";
 
 /// Unless an Application has this annotation, Argo CD restores the finalizers that run its delete hooks.
 pub(crate) const SKIP_RECONCILE: &str = "argocd.argoproj.io/skip-reconcile";
-
-/// Returns `text` as one word of a command.
-pub(crate) fn word(text: &str) -> String {
-    let is_plain =
-        !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:@=".contains(it));
-    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
-}
 
 /// Returns the arguments for `objects`, which share the kind and the namespace.
 pub(crate) fn arguments(cluster: &Cluster, objects: &[&Object]) -> String {

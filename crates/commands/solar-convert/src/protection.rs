@@ -2,10 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use solar_core::reporting::escape::word;
+
 use crate::application::{Application, Kind};
 use crate::family::going_children;
 use crate::input::Object;
-use crate::kubectl::{annotate, arguments, batches, context, get, place, word};
+use crate::kubectl::{annotate, arguments, batches, context, get, place};
 use crate::scan::Sign;
 
 /// Returns the annotation that keeps a parent of `kind` from pruning an object. An ApplicationSet has none.

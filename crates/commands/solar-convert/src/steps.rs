@@ -6,13 +6,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
+use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Fate, Kind};
 use crate::checkout::relative;
 use crate::dropped::{until_dropped, until_unnamed};
 use crate::family::{ancestors, going_children, reach};
 use crate::json::{is_set, text};
-use crate::kubectl::{Batch, arguments, batches, patch, until, word};
+use crate::kubectl::{Batch, arguments, batches, patch, until};
 use crate::order::Waiter;
 use crate::output::{File, one_line};
 use crate::progress::STOPPED;

@@ -6,7 +6,7 @@ use serde::Serialize;
 use serde_json::json;
 use solar_core::naming::identity::FLUX_NAMESPACE;
 use solar_core::naming::object::ObjectName;
-use solar_core::reporting::wording::counted;
+use solar_core::reporting::wording::{counted, listed};
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_explain::advice::{Advice, DOCS};
@@ -29,9 +29,7 @@ pub struct Finding {
 impl Finding {
     /// Returns the first of its objects, and how many more there are.
     pub fn named(&self) -> String {
-        let (named, others) = self.objects.split_at(self.objects.len().min(NAMED));
-        let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-        named.join(", ") + &more
+        listed(&self.objects, NAMED)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use solar_core::reporting::wording::{counted, grouped};
+use solar_core::reporting::wording::{counted, grouped, listed_grouped};
 use solar_explain::escape;
 
 use crate::{Effect, Group, ObjectChange};
@@ -51,9 +51,7 @@ pub(crate) fn verb(effect: Effect) -> &'static str {
 
 /// Returns the first of `targets`, and the number of the others.
 pub fn named(targets: &[String]) -> String {
-    let (named, more) = targets.split_at(targets.len().min(MAX_NAMED));
-    let more = if more.is_empty() { String::new() } else { format!(" and {} more", grouped(more.len())) };
-    format!("{}{more}", named.join(", "))
+    listed_grouped(targets, MAX_NAMED)
 }
 
 /// Returns one line with the workload, the number of its Targets, and the numbers of its objects.

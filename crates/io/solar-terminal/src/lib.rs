@@ -8,8 +8,9 @@ pub mod program;
 pub mod progress;
 mod screen;
 pub mod signals;
+mod table;
+mod time;
 
-pub use self::screen::{
-    Cell, Color, Output, Terminal, age, duration, pause, say, shell_word, table, warn, warning,
-    without_colours,
-};
+pub use self::screen::{Color, Output, Terminal, pause, say, warn, warning, without_colours};
+pub use self::table::{Cell, columns, table};
+pub use self::time::{age, duration, exact_age};

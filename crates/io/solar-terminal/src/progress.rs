@@ -1,43 +1,29 @@
-//! A line on the terminal that shows how far the transfers are.
+//! Shows how far some work is.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::fmt::Write;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use tokio::time::Instant;
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressState, ProgressStyle};
 
-/// The shortest time between two drawings.
-const INTERVAL: Duration = Duration::from_millis(100);
-/// The width of the bar.
+/// The most drawings in a second.
+const RATE: u8 = 10;
+/// The width of the bar in the line of a [`Progress`].
 const BAR: u64 = 20;
 
-/// The progress of numbered transfers. It is drawn on standard error, if that is a terminal. Clones share it.
+/// A line with the progress of numbered transfers. It is drawn on standard error, if that is a terminal. Clones share it.
 #[derive(Clone)]
-pub struct Progress(Arc<Mutex<State>>);
-
-struct State {
-    verb: &'static str,
-    /// How many bytes each transfer has reached.
-    reached: Vec<u64>,
-    total: u64,
-    unit: Unit,
-    is_shown: bool,
-    began: Instant,
-    drawn: Option<Instant>,
-}
-
-#[derive(Clone, Copy)]
-enum Unit {
-    Bytes,
-    Charts,
+pub struct Progress {
+    line: ProgressBar,
+    /// How far each transfer has come.
+    reached: Arc<Mutex<Vec<u64>>>,
 }
 
 impl Progress {
     /// Starts to follow work on a number of charts.
     pub fn counting(verb: &'static str, charts: usize) -> Self {
-        let progress = Self::new(verb, [charts as u64].into_iter());
-        progress.0.lock().unwrap_or_else(PoisonError::into_inner).unit = Unit::Charts;
-        progress
+        let total = charts as u64;
+        Self::start(1, total, move |done, _| format!("{verb} [{}] {done} of {total}", bar(done, total, BAR)))
     }
 
     /// Notes that this many charts are done.
@@ -47,53 +33,50 @@ impl Progress {
 
     /// Starts to follow transfers with `sizes` in bytes.
     pub fn new(verb: &'static str, sizes: impl Iterator<Item = u64>) -> Self {
-        let sizes: Vec<u64> = sizes.collect();
-        let is_dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
-        Self(Arc::new(Mutex::new(State {
-            verb,
-            reached: vec![0; sizes.len()],
-            total: sizes.iter().sum(),
-            unit: Unit::Bytes,
-            is_shown: io::stderr().is_terminal() && !is_dumb,
-            began: Instant::now(),
-            drawn: None,
-        })))
+        let (count, total) = sizes.fold((0, 0), |(count, total), size| (count + 1, total + size));
+        Self::start(count, total, move |done, elapsed| line(verb, done, total, elapsed))
+    }
+
+    /// `text` gets the amount that is done, and the time since the start.
+    fn start(
+        transfers: usize,
+        total: u64,
+        text: impl Fn(u64, Duration) -> String + Clone + Send + Sync + 'static,
+    ) -> Self {
+        let write = move |state: &ProgressState, to: &mut dyn Write| {
+            let _ = to.write_str(&text(state.pos(), state.elapsed()));
+        };
+        let style = ProgressStyle::with_template("{line}").unwrap_or_else(|_| ProgressStyle::default_bar());
+        let line = ProgressBar::with_draw_target(Some(total), ProgressDrawTarget::stderr_with_hz(RATE));
+        Self {
+            line: line.with_style(style.with_key("line", write)),
+            reached: Arc::new(Mutex::new(vec![0; transfers])),
+        }
     }
 
     /// Notes that the transfer with `number` has reached `bytes`.
     pub fn reach(&self, number: usize, bytes: u64) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        state.reached[number] = bytes;
-        if state.is_shown && state.drawn.is_none_or(|drawn| drawn.elapsed() >= INTERVAL) {
-            state.drawn = Some(Instant::now());
-            let (verb, done, total) = (state.verb, state.reached.iter().sum(), state.total);
-            let mut line = match state.unit {
-                Unit::Bytes => line(verb, done, total, state.began.elapsed()),
-                Unit::Charts => format!("{verb} [{}] {done} of {total}", bar(done, total)),
-            };
-            // A line that wraps could not be replaced.
-            let columns = rustix::termios::tcgetwinsize(io::stderr()).map_or(0, |size| size.ws_col);
-            line.truncate(usize::from(columns).checked_sub(1).unwrap_or(usize::MAX));
-            let _ = write!(io::stderr(), "\r{line}\x1b[K");
+        let mut reached = self.reached.lock().unwrap_or_else(PoisonError::into_inner);
+        reached[number] = bytes;
+        if !self.line.is_hidden() {
+            self.line.set_position(reached.iter().sum());
         }
     }
 
     /// Removes the line for good.
     pub fn finish(&self) {
-        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if std::mem::take(&mut state.is_shown) {
-            let _ = write!(io::stderr(), "\r\x1b[K");
-        }
+        self.line.finish_and_clear();
     }
 }
 
-fn bar(done: u64, total: u64) -> String {
-    let filled = (done * BAR).checked_div(total).unwrap_or(BAR);
-    (0..BAR).map(|at| if at < filled { '#' } else { '-' }).collect()
+/// Returns a bar of `width` characters. It is full if there is nothing to do.
+pub fn bar(done: u64, total: u64, width: u64) -> String {
+    let filled = (done * width).checked_div(total).unwrap_or(width);
+    (0..width).map(|at| if at < filled { '#' } else { '-' }).collect()
 }
 
 fn line(verb: &str, done: u64, total: u64, elapsed: Duration) -> String {
-    let bar = bar(done, total);
+    let bar = bar(done, total, BAR);
     let millis = u64::try_from(elapsed.as_millis()).ok().filter(|millis| *millis >= 1000);
     let rate = millis.map(|millis| format!(", {}/s", size(done.saturating_mul(1000) / millis)));
     format!("{verb} [{bar}] {} of {}{}", size(done), size(total), rate.unwrap_or_default())

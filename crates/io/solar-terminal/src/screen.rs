@@ -1,10 +1,9 @@
-//! Text for people: tables, colours, ages and durations.
+//! Prints to the terminal: its size, its colours, and text that replaces earlier text.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
 
 use clap::ValueEnum;
-use jiff::Timestamp;
 use solar_explain::escape;
 use solar_explain::phase::Phase;
 
@@ -156,13 +155,6 @@ pub fn warn(text: &str) {
     eprintln!("{}", escape::lines(text));
 }
 
-/// Returns `text` as one word of a printed command.
-pub fn shell_word(text: impl std::fmt::Display) -> String {
-    let text = text.to_string();
-    let is_plain = !text.is_empty() && text.chars().all(|it| it.is_alphanumeric() || "/._-:@".contains(it));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
-}
-
 /// Prints a warning, which may contain foreign text.
 pub fn warning(text: &str) {
     warn(&escape::line(&format!("warning: {text}")));
@@ -176,62 +168,6 @@ pub async fn pause(took: Duration) {
 /// The least number of rows above the last paragraph, if lines are left out.
 const LEAST_START: usize = 5;
 
-/// A cell of a table. Its text cannot control the terminal.
-#[derive(Clone, Debug, Default)]
-pub struct Cell {
-    text: String,
-    color: Option<Color>,
-    spans: bool,
-}
-
-impl Cell {
-    /// A cell in a colour.
-    pub fn colored(text: impl Into<String>, color: Color) -> Self {
-        Self { color: Some(color), ..Self::from(text) }
-    }
-
-    /// Lets the text run into the following columns, which must be empty, instead of widening its own.
-    pub fn spanning(self) -> Self {
-        Self { spans: true, ..self }
-    }
-}
-
-impl<T: Into<String>> From<T> for Cell {
-    fn from(text: T) -> Self {
-        Self { text: escape::line(&text.into()), color: None, spans: false }
-    }
-}
-
-/// Aligns the cells of all rows below the first one, which has the titles. Leaves out empty columns, and cuts lines at the
-/// edge of the terminal, because wrapped lines are hard to read. No column but the last takes more than half of the width.
-pub fn table<const N: usize>(rows: &[[Cell; N]], terminal: Terminal) -> String {
-    let width = |column: usize| {
-        let cells = rows.iter().skip(1).map(|row| &row[column]).filter(|cell| !cell.spans);
-        let body = cells.map(|cell| length(&cell.text)).max().unwrap_or_default();
-        let body = terminal.width.filter(|_| column + 1 < N).map_or(body, |all| body.min(all.div_ceil(2)));
-        if body > 0 { body.max(length(&rows[0][column].text)) } else { 0 }
-    };
-    let widths: [usize; N] = std::array::from_fn(width);
-    let mut text = String::new();
-    for row in rows {
-        let (mut start, mut end) = (0, 0);
-        for (cell, width) in row.iter().zip(widths).filter(|(_, width)| *width > 0) {
-            let most = if cell.spans { usize::MAX } else { width };
-            let shown = cut(&cell.text, terminal.width.map(|all| all.saturating_sub(start).min(most)));
-            if !shown.is_empty() {
-                text.push_str(&" ".repeat(start - end));
-                text.push_str(
-                    &cell.color.map_or_else(|| shown.clone(), |color| terminal.paint(color, &shown)),
-                );
-                end = start + length(&shown);
-            }
-            start += width + 2;
-        }
-        text.push('\n');
-    }
-    text
-}
-
 /// Removes the escape sequences for colours, which end in `m`.
 pub fn without_colours(line: &str) -> String {
     let mut parts = line.split("\u{1b}[");
@@ -239,67 +175,13 @@ pub fn without_colours(line: &str) -> String {
     parts.fold(first, |text, part| text + part.split_once('m').map_or("", |(_, rest)| rest))
 }
 
-fn length(text: &str) -> usize {
+pub(crate) fn length(text: &str) -> usize {
     text.chars().count()
-}
-
-fn cut(text: &str, room: Option<usize>) -> String {
-    match room {
-        Some(0) => String::new(),
-        Some(room) if length(text) > room => text.chars().take(room - 1).chain(['…']).collect(),
-        _ => text.to_owned(),
-    }
-}
-
-/// Returns the time since `since`, as short as kubectl shows it.
-pub fn age(since: Timestamp, now: Timestamp) -> String {
-    let seconds = now.as_second().saturating_sub(since.as_second()).max(0);
-    match seconds {
-        0..120 => format!("{seconds}s"),
-        120..7_200 => format!("{}m", seconds / 60),
-        7_200..172_800 => format!("{}h", seconds / 3_600),
-        _ => format!("{}d", seconds / 86_400),
-    }
-}
-
-/// Parses a duration such as `90s`, `5m` or `1h30m`.
-pub fn duration(text: &str) -> Result<Duration, String> {
-    let span = solar_core::time::duration::parse(text)
-        .ok_or_else(|| format!("{text:?} is not a duration: write it like 90s, 5m or 1h30m"))?;
-    Duration::try_from(span).map_err(|_| format!("{text:?} is less than zero"))
 }
 
 #[cfg(test)]
 mod tests {
-    use solar_core::reporting::wording::grouped;
-
     use super::*;
-
-    #[test]
-    fn columns_are_aligned_and_empty_ones_are_left_out() {
-        let rows = [
-            ["EMPTY", "A", "LONGER", "TEXT"].map(Cell::from),
-            ["", "bbb", "", "ä b"].map(Cell::from),
-            ["", "c", "d", ""].map(Cell::from),
-        ];
-        let expected = "A    LONGER  TEXT\nbbb          ä b\nc    d\n";
-        assert_eq!(table(&rows, Terminal::default()), expected);
-    }
-
-    #[test]
-    fn lines_are_cut_at_the_edge_and_colours_take_no_space() {
-        let long = "x".repeat(50);
-        let rows = [
-            ["A", "B"].map(Cell::from),
-            [Cell::colored("a", Color::Bad), long.as_str().into()],
-            ["bc", "d"].map(Cell::from),
-        ];
-        let terminal = Terminal { width: Some(40), has_colors: true, ..Terminal::default() };
-        let expected = format!("A   B\n\x1b[1;31ma\x1b[0m   {}…\nbc  d\n", "x".repeat(35));
-        assert_eq!(table(&rows, terminal), expected);
-        let narrow = Terminal { width: Some(4), ..terminal };
-        assert_eq!(table(&rows, narrow), "A\n\x1b[1;31ma\x1b[0m\nbc\n");
-    }
 
     #[test]
     fn a_small_screen_shows_the_start_and_the_advice() {
@@ -325,26 +207,5 @@ mod tests {
         assert_eq!(terminal.fit(&full.repeat(4)), full.repeat(4));
         let long = "x".repeat(21);
         assert_eq!(terminal.fit(&format!("a\n{long}\nc\nd\n")), format!("a\n{long}\n... 2 more lines\n"));
-    }
-
-    #[test]
-    fn ages_have_one_unit() {
-        let since = Timestamp::UNIX_EPOCH;
-        for (seconds, expected) in
-            [(-5, "0s"), (119, "119s"), (120, "2m"), (7_199, "119m"), (7_200, "2h"), (200_000, "2d")]
-        {
-            assert_eq!(age(since, Timestamp::from_second(seconds).unwrap()), expected);
-        }
-    }
-
-    #[test]
-    fn a_text_from_the_cluster_cannot_control_the_terminal() {
-        let rows = [["A"].map(Cell::from), [Cell::colored("a\nb\x1b[2J", Color::Bad)]];
-        assert_eq!(table(&rows, Terminal::default()), "A\na b\\u001b[2J\n");
-    }
-
-    #[test]
-    fn numbers_are_grouped_by_thousands() {
-        assert_eq!([7, 1_000, 12_345, 1_234_567].map(grouped), ["7", "1,000", "12,345", "1,234,567"]);
     }
 }

@@ -4,6 +4,7 @@ mod containers;
 
 use jiff::{SignedDuration, Timestamp};
 use solar_api::{Health, Restarts};
+use solar_core::reporting::wording::listed;
 
 use crate::health::Evictions;
 use crate::pod::{Place, Pod};
@@ -336,11 +337,9 @@ fn absence(name: &str, pod: &Pod) -> String {
 
 /// Returns the first few names of `pods`.
 fn named(pods: &[(&str, &Pod)]) -> String {
-    let names: Vec<_> = pods.iter().take(MAX_NAMED).map(|(name, _)| *name).collect();
-    match pods.len() {
-        0 => "its Pods".to_owned(),
-        1 => format!("Pod {}", names[0]),
-        2..=MAX_NAMED => format!("the Pods {}", names.join(", ")),
-        count => format!("the Pods {} and {} more", names.join(", "), count - MAX_NAMED),
+    match pods {
+        [] => "its Pods".to_owned(),
+        [(name, _)] => format!("Pod {name}"),
+        _ => format!("the Pods {}", listed(pods.iter().map(|(name, _)| name), MAX_NAMED)),
     }
 }

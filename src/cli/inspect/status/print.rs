@@ -10,6 +10,7 @@ use solar_explain::fleet::{Group, HELD, NOT_RECONCILED, Namespace, Summary};
 use solar_explain::phase::Phase;
 use solar_explain::releases::{Behind, Elsewhere};
 use solar_terminal::program::program_name;
+use solar_terminal::progress::bar;
 use solar_terminal::{Cell, Color, Terminal, age, table};
 
 use super::findings;
@@ -18,7 +19,7 @@ use super::folders::{self, Folder};
 /// Maximum number of ready namespaces that are listed, unless all are requested.
 const MAX_READY: usize = 10;
 /// Width of the progress bar.
-const BAR: usize = 30;
+const BAR: u64 = 30;
 
 /// Returns the numbers and the findings, and below them a table of the Targets and a command.
 pub(super) fn text(
@@ -166,9 +167,8 @@ fn verdict(summary: &Summary, terminal: Terminal) -> String {
 /// Returns a bar that shows how many Targets have their new chart.
 fn progress(summary: &Summary) -> String {
     let total = summary.ready + summary.updating;
-    let done = summary.ready * BAR / total;
     let percent = summary.ready * 100 / total;
-    format!("[{}{}] {percent} %\n", "#".repeat(done), "-".repeat(BAR - done))
+    format!("[{}] {percent} %\n", bar(summary.ready as u64, total as u64, BAR))
 }
 
 /// Returns the first group that needs attention, with its namespace.

@@ -11,6 +11,7 @@ use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 use solar_fleet::Source;
 use solar_rollout::{Subject, staged};
+use solar_terminal::progress::bar;
 use solar_terminal::{Cell, Color, Output, Terminal, table};
 use tokio::time::Instant;
 
@@ -19,7 +20,7 @@ use super::list::Progress;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Width of a progress bar.
-const BAR: i32 = 30;
+const BAR: u64 = 30;
 /// Failed reads in a row that end the command. A rollout outlasts a restart of the API server.
 const MAX_FAILURES: u32 = 60;
 
@@ -154,8 +155,8 @@ fn row(stage: &StageStatus) -> [Cell; 6] {
     let (StageStatus { name, done, pending, failed, silent, unchanged, .. }, total) =
         (stage, stage.changed());
     let unchanged = unchanged.map(|count| format!(" ({count} unchanged)")).unwrap_or_default();
-    let filled = i64::from(*done) * i64::from(BAR) / i64::from(total).max(1);
-    let bar: String = (0..BAR).map(|at| if i64::from(at) < filled { '#' } else { '-' }).collect();
+    let count = |number: i32| u64::try_from(number).unwrap_or_default();
+    let bar = bar(count(*done), count(total).max(1), BAR);
     let color = match (*failed, *pending) {
         (1.., _) => Color::Bad,
         (_, 1..) => Color::Waiting,

@@ -6,7 +6,7 @@ use std::fmt::Display;
 use serde::Serialize;
 use serde_json::json;
 use solar_core::naming::object::ObjectName;
-use solar_core::reporting::wording::{counted, grouped};
+use solar_core::reporting::wording::{counted, grouped, listed_grouped};
 use solar_explain::escape;
 
 use super::history::Subject;
@@ -158,10 +158,7 @@ impl Item {
         };
         lines.extend(self.verdict.message().filter(|it| !is_repeated(it)).map(|it| format!("  {it}")));
         for (tally, (why, targets)) in shown() {
-            let (first, rest) = targets.split_at(targets.len().min(MAX_NAMED));
-            let more =
-                if rest.is_empty() { String::new() } else { format!(" and {} more", grouped(rest.len())) };
-            lines.push(format!("  {} on {}{more}: {why}", tally.words(), first.join(", ")));
+            lines.push(format!("  {} on {}: {why}", tally.words(), listed_grouped(targets, MAX_NAMED)));
         }
         lines
     }

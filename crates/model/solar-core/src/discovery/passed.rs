@@ -2,6 +2,7 @@
 
 use crate::reporting::condition::fit_text;
 use crate::reporting::escape;
+use crate::reporting::wording::and_more;
 
 /// The tags of each sort that a message names.
 const MAX_NAMED: usize = 5;
@@ -29,11 +30,7 @@ impl Sample {
         let count: usize = samples.clone().map(|sample| sample.count).sum();
         let names: Vec<_> =
             samples.flat_map(|sample| &sample.names).take(MAX_NAMED).map(String::as_str).collect();
-        match count - names.len() {
-            _ if count == 0 => String::new(),
-            0 => format!(". {what}: {}", names.join(", ")),
-            more => format!(". {what}: {} and {more} more", names.join(", ")),
-        }
+        if count == 0 { String::new() } else { format!(". {what}: {}", and_more(&names, count)) }
     }
 }
 

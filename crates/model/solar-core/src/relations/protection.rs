@@ -12,6 +12,7 @@ use solar_api::names;
 use crate::naming::object::{Meta, ObjectName};
 use crate::reference_grant::CachedGrant;
 use crate::reporting::condition::{self, Wanted};
+use crate::reporting::wording::and_more;
 use crate::store::actor::ActorKind;
 use crate::store::cache::Cache;
 use crate::store::table::{AnyTable, CachedObject, IndexKey, Table};
@@ -270,11 +271,7 @@ impl Users {
 
 impl fmt::Display for Users {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.named.join(", "))?;
-        match self.count.saturating_sub(self.named.len()) {
-            0 => Ok(()),
-            more => write!(f, " and {more} more"),
-        }
+        f.write_str(&and_more(&self.named, self.count))
     }
 }
 

@@ -11,6 +11,7 @@ use super::pick::{is_up_to, position};
 use super::stages::OTHERS;
 use crate::delivery::State;
 use crate::naming::object::ObjectName;
+use crate::reporting::wording;
 
 /// How long a Target may need to replace a failure of the earlier revision in its conditions.
 const STALE_FAILURE: SignedDuration = SignedDuration::from_secs(10);
@@ -33,12 +34,7 @@ pub(super) struct Tally<'a> {
 
 /// Returns the first few of `names`, and the number of the others.
 pub(super) fn listed<'a>(names: impl IntoIterator<Item = &'a ObjectName>) -> String {
-    let mut names = names.into_iter();
-    let named: Vec<_> = names.by_ref().take(MAX_NAMED).map(ToString::to_string).collect();
-    match names.count() {
-        0 => named.join(", "),
-        more => format!("{} and {more} more", named.join(", ")),
-    }
+    wording::listed(names, MAX_NAMED)
 }
 
 fn silence(state: &State) -> Option<&'static str> {

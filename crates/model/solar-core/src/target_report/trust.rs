@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use solar_api::TargetReportSpec;
 
 use crate::naming::hash::sha256_hex;
+use crate::reporting::wording::listed;
 use crate::store::cache::Cache;
 
 /// The most Targets that a warning names.
@@ -68,10 +69,7 @@ pub fn warnings(cache: &Cache) -> Vec<String> {
         }
     }
     let sentence = |(mismatch, names): (Mismatch, BTreeSet<String>)| {
-        let mut named = names.iter().take(MAX_NAMED).cloned().collect::<Vec<_>>().join(", ");
-        if names.len() > MAX_NAMED {
-            named = format!("{named} and {} more", names.len() - MAX_NAMED);
-        }
+        let named = listed(&names, MAX_NAMED);
         let problem = match mismatch {
             Mismatch::DoesNotVerify => "signatures are not verified, although the charts are signed",
             Mismatch::OtherKeys => "the trusted keys are not the current signing keys",
