@@ -8,6 +8,7 @@ use serde::Serialize;
 use solar_core::charts::content::TEMPLATE_VERSION;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::counted;
+use solar_core::store::cache::Cache;
 use solar_core::target_report::Observation;
 use solar_core::target_report::trust::Trust;
 use solar_explain::advice::{self, Advice};
@@ -112,6 +113,35 @@ impl Check {
             Err(why) => Verdict::Unknown(why),
         }
     }
+}
+
+/// Returns one sentence for each finding about the objects in `scope`, for `plan`. `without_defaults` are the Releases that lack that
+/// field. `with_stages` are the Releases that have stages, although `cache` may not show them.
+pub fn sentences(
+    cache: &Cache,
+    without_defaults: &[ObjectName],
+    with_stages: &[ObjectName],
+    scope: Scope<'_>,
+) -> Vec<String> {
+    let find = |check: &Check| match check {
+        Check::Defaults => objects::defaults(cache, without_defaults, scope),
+        Check::Stages => {
+            objects::stages(cache, &|kind, name| scope(kind, name) && !with_stages.contains(name))
+        }
+        Check::Limits => objects::limits(cache, scope),
+        Check::Signing => objects::signing(cache, scope),
+        Check::Providers => objects::providers(cache, scope),
+        // These examine the installation, which no manifest of a plan changes.
+        Check::Controller
+        | Check::Crds
+        | Check::Memory
+        | Check::Flux
+        | Check::Agents
+        | Check::Reports
+        | Check::Alerts => None,
+    };
+    let sentence = |it: Finding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
+    Check::value_variants().iter().filter_map(find).map(sentence).collect()
 }
 
 /// A finding, none, or why that is unknown.

@@ -1,4 +1,4 @@
-//! The checks of `doctor` that only look at Releases, ReferenceGrants and Registries. `plan` runs most for the objects that it changes.
+//! Examines Releases, ReferenceGrants and Registries for the checks that need nothing else.
 
 use std::collections::BTreeSet;
 
@@ -60,25 +60,6 @@ pub fn about<'a>(
 
 /// Selects the objects to check, by kind and name.
 pub type Scope<'a> = &'a dyn Fn(&str, &ObjectName) -> bool;
-
-/// Returns one sentence for each finding about the objects in `scope`. `without_defaults` are the Releases that lack that field.
-/// `with_stages` are the Releases that have stages, although `cache` may not show them.
-pub fn sentences(
-    cache: &Cache,
-    without_defaults: &[ObjectName],
-    with_stages: &[ObjectName],
-    scope: Scope<'_>,
-) -> Vec<String> {
-    let found = [
-        defaults(cache, without_defaults, scope),
-        stages(cache, &|kind, name| scope(kind, name) && !with_stages.contains(name)),
-        limits(cache, scope),
-        signing(cache, scope),
-        providers(cache, scope),
-    ];
-    let sentence = |it: Finding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
-    found.into_iter().flatten().map(sentence).collect()
-}
 
 /// Reports the Releases in `without`, which lack `spec.defaults`.
 pub fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) -> Option<Finding> {

@@ -28,7 +28,6 @@ use solar_core::store::packed::Packed;
 use solar_core::store::table::IndexKey;
 use solar_core::store::triggers::Triggers as _;
 use solar_core::targets::CachedTarget;
-use solar_doctor::objects;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
@@ -386,7 +385,9 @@ impl World {
         let staged =
             changed.iter().filter(|it| it.kind == "Release" && !it.object["spec"]["rollout"].is_null());
         let staged: Vec<_> = staged.map(|it| it.name.clone()).collect();
-        objects::sentences(&self.snapshot.cache, &plain, &staged, &|kind, name| names.contains(&(kind, name)))
+        solar_doctor::checks::sentences(&self.snapshot.cache, &plain, &staged, &|kind, name| {
+            names.contains(&(kind, name))
+        })
     }
 
     /// Returns a sentence for each grant that has no effect, or whose limits protect less than they seem to.
