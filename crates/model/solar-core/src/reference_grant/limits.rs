@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::{GrantCheck, GrantLimits, WorkloadSettings};
+use solar_api::{GrantCheck, GrantLimits, HelmSettings, ReleaseSpec, WorkloadSettings};
 
 use super::{CachedGrant, sources};
 use crate::component_version::CachedComponentVersion;
@@ -57,7 +57,7 @@ pub fn permit<'a>(
     let mut first = None;
     for grant in grants {
         let (Some(limits), name) = (&grant.limits, &grant.meta.name) else { continue };
-        let excess = excess(limits, &content.target_namespace, content.settings())
+        let excess = excess(limits, content)
             .or_else(|| foreign_source(limits, || sources::of(cache, content, version)));
         let why = match (mistake(limits), excess) {
             (Some(why), _) => format!("ReferenceGrant {name} allows no Release, because {why}"),
@@ -101,16 +101,58 @@ fn mistake(limits: &GrantLimits) -> Option<String> {
 }
 
 /// Returns the first field of a Release that `limits` do not allow, and what to do.
-fn excess(limits: &GrantLimits, target_namespace: &str, settings: &WorkloadSettings) -> Option<String> {
+///
+/// No pattern here has `..`, so a new field does not compile until somebody has decided whether a team with limits may use it.
+fn excess(limits: &GrantLimits, content: &Content) -> Option<String> {
+    let Content {
+        target_namespace,
+        settings: _,
+        // `foreign_source` examines where the chart comes from.
+        component_version: _,
+        has_chart: _,
+        helm_repository: _,
+        // The chart can do no more with its values than the account of the grant may.
+        values: _,
+        per_cluster: _,
+        // These are sizes, and no fields.
+        excess: _,
+        memory: _,
+    } = content;
+    let WorkloadSettings {
+        values_from,
+        decryption,
+        helm,
+        // A dependency in another namespace needs a grant, and `may_keep` lets it leave.
+        depends_on: _,
+        // These only concern the team's own workload.
+        deletion_policy: _,
+        never_adopts: _,
+    } = content.settings();
+    let HelmSettings {
+        release_name,
+        storage_namespace,
+        namespace_labels,
+        // The account of the grant replaces it.
+        service_account_name: _,
+        // Flux does these with the account of the grant.
+        take_ownership: _,
+        crds: _,
+        keep: _,
+        patches: _,
+        server_side_apply: _,
+        drift_detection: _,
+        test: _,
+        // These only decide when the team's own workload counts as installed.
+        timeout: _,
+        disable_wait: _,
+        health_check_exprs: _,
+    } = helm;
     if let Some(patterns) = &limits.namespaces {
         let matches = |name: &str, pattern: &str| {
             pattern.strip_suffix('*').map_or(name == pattern, |start| name.starts_with(start))
         };
-        let own = if target_namespace.is_empty() { FLUX_NAMESPACE } else { target_namespace };
-        let named = [
-            ("targetNamespace", Some(own)),
-            ("helm.storageNamespace", settings.helm.storage_namespace.as_deref()),
-        ];
+        let own = if target_namespace.is_empty() { FLUX_NAMESPACE } else { &**target_namespace };
+        let named = [("targetNamespace", Some(own)), ("helm.storageNamespace", storage_namespace.as_deref())];
         for (field, name) in named {
             if let Some(name) = name.filter(|name| !patterns.iter().any(|pattern| matches(name, pattern))) {
                 return Some(format!("spec.{field} must match {}, but is {name:?}", patterns.join(" or ")));
@@ -118,11 +160,11 @@ fn excess(limits: &GrantLimits, target_namespace: &str, settings: &WorkloadSetti
         }
     }
     if let Some(prefix) = &limits.values_from_prefix
-        && let Some(at) = settings.values_from.iter().position(|it| !it.name.starts_with(prefix))
+        && let Some(at) = values_from.iter().position(|it| !it.name.starts_with(prefix))
     {
         return Some(format!("spec.valuesFrom[{at}].name must begin with {prefix}"));
     }
-    if settings.decryption.is_some() {
+    if decryption.is_some() {
         return Some(
             "spec.decryption needs a Kustomization in the namespace of Flux, which could act with the rights of Flux: deliver an \
              ExternalSecret instead"
@@ -130,15 +172,44 @@ fn excess(limits: &GrantLimits, target_namespace: &str, settings: &WorkloadSetti
         );
     }
     let is_reserved = |name: &str| name == "bootstrap" || name.starts_with("bootstrap-");
-    if settings.helm.release_name.as_deref().is_some_and(is_reserved)
-        && settings.helm.storage_namespace.as_deref().is_none_or(|it| it == FLUX_NAMESPACE)
+    if release_name.as_deref().is_some_and(is_reserved)
+        && storage_namespace.as_deref().is_none_or(|it| it == FLUX_NAMESPACE)
     {
         return Some("spec.helm.releaseName must not begin with bootstrap, as the Helm releases of all other workloads do".to_owned());
     }
-    (limits.service_account_name.is_some() && !settings.helm.namespace_labels.is_empty()).then(|| {
+    (limits.service_account_name.is_some() && !namespace_labels.is_empty()).then(|| {
         "spec.helm.namespaceLabels would be set with the rights of Flux: ask the owner of the cluster to set them".to_owned()
     })
 }
+
+/// The same decision for the fields directly in the spec, of which the cache only keeps what follows from them.
+const _: fn(&ReleaseSpec) = |spec| {
+    let ReleaseSpec {
+        // These become the `Content`, which `excess` examines.
+        chart: _,
+        component_version_ref: _,
+        target_namespace: _,
+        values: _,
+        overrides: _,
+        values_from_target: _,
+        values_from: _,
+        depends_on: _,
+        deletion_policy: _,
+        decryption: _,
+        helm: _,
+        defaults: _,
+        // Each selected Target needs a ReleaseBinding, and so the grant.
+        target_selector: _,
+        // The Target holds a Release with limits that would displace a workload of another namespace.
+        unique_name: _,
+        anti_affinity: _,
+        priority: _,
+        // These only concern the team's own Release. The checks of the grant apply whatever the stages say.
+        max_uninstalls: _,
+        rollout: _,
+        failed_job_ttl: _,
+    } = spec;
+};
 
 /// Returns what is wrong if `limits` allow no chart from `source`.
 fn foreign_source(limits: &GrantLimits, source: impl FnOnce() -> Option<String>) -> Option<String> {
