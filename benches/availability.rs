@@ -14,7 +14,7 @@ use std::time::{Duration, Instant as RealInstant};
 
 use kube_embedded::Server;
 use metrics::{Counter, Gauge, Histogram, HistogramFn, Key, KeyName, Metadata, Recorder, SharedString, Unit};
-use object_actors::{Spawner, Verdict};
+use object_actors::{HookAction, Spawner};
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation, RegistryStore};
 use serde_json::json;
 use solar_core::component_version::availability::{Lane, Turns};
@@ -279,7 +279,7 @@ fn actor() {
         let times = times.clone();
         move |label: &str| {
             times.lock().unwrap().next(label);
-            Verdict::Go
+            HookAction::Go
         }
     };
     test_support::on_paused_time(move || async move {

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use object_actors::{Action, Context, Reconciler};
 use solar_api::names::{COMPONENT_REF_FINALIZER, COMPONENT_VERSION_FINALIZER};
 use solar_api::{Component, ComponentVersion};
-use solar_core::component_version::availability::{self, AvailabilityStep, Finding, Now, Subject};
+use solar_core::component_version::availability::{
+    self, AvailabilityFinding, AvailabilityStep, Now, Subject,
+};
 use solar_core::component_version::{COMPONENT_VERSION, CachedComponentVersion};
 use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::store::actor::ActorKey;
@@ -94,7 +96,7 @@ struct Seen {
     version: Arc<CachedComponentVersion>,
     /// The Component, if it exists.
     component: Option<Meta>,
-    subject: Result<Subject, Finding>,
+    subject: Result<Subject, AvailabilityFinding>,
 }
 
 fn observe(ctx: &Context<ComponentVersionKind>) -> Option<Seen> {

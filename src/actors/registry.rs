@@ -14,7 +14,8 @@ use solar_core::access::failed_check::FailedCheck;
 use solar_core::delivery::cause::Cause;
 use solar_core::naming::object::ObjectName;
 use solar_core::registry::{
-    self, CachedRegistry, Checked, Extent, Finding, PROBLEM_EVENT, READY_EVENT, REGISTRY, RegistryStep, Scope,
+    self, CachedRegistry, Checked, Extent, PROBLEM_EVENT, READY_EVENT, REGISTRY, RegistryFinding,
+    RegistryStep, Scope,
 };
 use solar_core::reporting::condition::{self, Status};
 use solar_core::reporting::event::NewEvent;
@@ -217,7 +218,7 @@ async fn check(
     let (secret, (finding, blamed)) = match endpoint {
         Err(AccessError::Api(error)) => return Err(error),
         Err(AccessError::Secret { error: CredentialError::NoEntry { .. }, .. }) if scope == Scope::Login => {
-            (0, (Finding::NoEntry, None))
+            (0, (RegistryFinding::NoEntry, None))
         }
         Err(error) => (0, failed(&app, &registry, &error.into())),
         Ok(endpoint) => {
@@ -232,12 +233,12 @@ async fn check(
                 extent => extent,
             };
             let finding = match try_out_between_pauses(&app, &endpoint, &scope, extent).await {
-                Ok(Ok(())) => (Finding::Works, None),
+                Ok(Ok(())) => (RegistryFinding::Works, None),
                 Ok(Err(failure)) => failed(&app, &registry, &failure),
                 Err(_) => {
                     let silence = format!("no answer within {} s", TIMEOUT.as_secs());
                     let host = Cause::Host { host: (*registry.hostname.host).into(), is_plain: false };
-                    (Finding::Unreachable(silence.into()), Some(host))
+                    (RegistryFinding::Unreachable(silence.into()), Some(host))
                 }
             };
             (secret, finding)
@@ -284,7 +285,11 @@ async fn try_out(
 }
 
 /// Returns what a failure says about the Registry, and the host or Secret that is at fault.
-fn failed(app: &App, registry: &CachedRegistry, failure: &RegistryFailure) -> (Finding, Option<Cause>) {
+fn failed(
+    app: &App,
+    registry: &CachedRegistry,
+    failure: &RegistryFailure,
+) -> (RegistryFinding, Option<Cause>) {
     let name = Some(&registry.meta.name);
     let (cause, blamed) = match (failure, failure.oci_error()) {
         (_, Some(error)) => {
@@ -295,11 +300,11 @@ fn failed(app: &App, registry: &CachedRegistry, failure: &RegistryFailure) -> (F
     };
     let Consequence { reason, retry, .. } = consequence(Failed::Registry(failure));
     let finding = match reason {
-        Some(registry_ready::DELETION_UNSUPPORTED) => Finding::NoDeletion(cause),
-        Some(registry_ready::LOGIN_FAILED) => Finding::NoLogin(cause),
-        Some(registry_ready::PUSH_FAILED) => Finding::NoPush(cause),
-        Some(registry_ready::DELETION_FAILED) => Finding::DeletionRefused(cause),
-        _ => Finding::Unreachable(FailedCheck {
+        Some(registry_ready::DELETION_UNSUPPORTED) => RegistryFinding::NoDeletion(cause),
+        Some(registry_ready::LOGIN_FAILED) => RegistryFinding::NoLogin(cause),
+        Some(registry_ready::PUSH_FAILED) => RegistryFinding::NoPush(cause),
+        Some(registry_ready::DELETION_FAILED) => RegistryFinding::DeletionRefused(cause),
+        _ => RegistryFinding::Unreachable(FailedCheck {
             retry_after: retry.and_then(|it| it.not_before),
             ..cause.into()
         }),

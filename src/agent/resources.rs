@@ -6,7 +6,7 @@ use std::time::Duration;
 use kube::Client;
 use kube::api::{ApiResource, GroupVersionKind};
 use serde_json::Value;
-use solar_report::{Checks, HelmRelease, Outcome, Resource, Rule};
+use solar_report::{Checks, HelmRelease, Resource, ResourceReading, Rule};
 use tokio::sync::watch::{Receiver, Sender};
 
 use super::follow::Listing;
@@ -25,12 +25,12 @@ pub(super) struct Reader(BTreeMap<[String; 3], ApiResource>);
 
 impl Reader {
     /// Returns the outcomes of one round, each with the name of its HelmRelease.
-    pub async fn read(&mut self, client: Option<&Client>, checks: &Checks) -> Vec<(String, Outcome)> {
+    pub async fn read(&mut self, client: Option<&Client>, checks: &Checks) -> Vec<(String, ResourceReading)> {
         let mut all = Vec::new();
         for (release, rule) in checks.rules() {
             let outcomes = match client {
                 Some(client) => self.read_rule(client, rule).await,
-                None => rule.objects().iter().map(Outcome::unreadable).collect(),
+                None => rule.objects().iter().map(ResourceReading::unreadable).collect(),
             };
             all.extend(outcomes.into_iter().map(|it| (release.to_owned(), it)));
         }
@@ -38,7 +38,7 @@ impl Reader {
     }
 
     /// Stops at the first failure, because the other objects of the kind would fare the same.
-    async fn read_rule(&mut self, client: &Client, rule: &Rule) -> Vec<Outcome> {
+    async fn read_rule(&mut self, client: &Client, rule: &Rule) -> Vec<ResourceReading> {
         let (evaluator, mut outcomes) = (rule.evaluator(), Vec::new());
         for resource in rule.objects() {
             let outcome = match tokio::time::timeout(TIMEOUT, self.get(client, resource)).await {
@@ -46,9 +46,9 @@ impl Reader {
                 Ok(Err(Problem::NotFound)) => Ok(evaluator.judge(resource, None)),
                 Ok(Err(Problem::Forbidden(_))) => {
                     let plural = self.0.get(&key(resource)).map_or(&resource.kind, |it| &it.plural);
-                    Err(Outcome::forbidden(resource, plural))
+                    Err(ResourceReading::forbidden(resource, plural))
                 }
-                Ok(Err(_)) | Err(_) => Err(Outcome::unreadable(resource)),
+                Ok(Err(_)) | Err(_) => Err(ResourceReading::unreadable(resource)),
             };
             let has_failed = outcome.is_err();
             outcomes.push(outcome.unwrap_or_else(|failure| failure));

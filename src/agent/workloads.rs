@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use kube::api::{ApiResource, GroupVersionKind};
 use solar_api::TargetReportSpec;
 use solar_report::{
-    Checks, FLUX_NAMESPACE_LABEL, FirstInstallations, Flux, Node, Outcome, Pod, Workload, WorkloadKind,
-    Workloads, report, report_with_health,
+    Checks, FLUX_NAMESPACE_LABEL, FirstInstallations, Flux, Node, Pod, ResourceReading, Workload,
+    WorkloadKind, Workloads, report, report_with_health,
 };
 use tokio::sync::watch::Sender;
 
@@ -129,7 +129,12 @@ impl Watched {
     }
 
     /// Notes the outcomes of `healthCheckExprs`, and returns whether a report may change.
-    pub fn set_checked(&mut self, checks: Checks, outcomes: Vec<(String, Outcome)>, now: Timestamp) -> bool {
+    pub fn set_checked(
+        &mut self,
+        checks: Checks,
+        outcomes: Vec<(String, ResourceReading)>,
+        now: Timestamp,
+    ) -> bool {
         self.workloads.set_checked(checks, outcomes, now)
     }
 

@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use kube_embedded::{Server, Verb};
-use object_actors::{Spawner, Verdict};
+use object_actors::{HookAction, Spawner};
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation, RegistryStore};
 use serde_json::json;
 use solar_controller::actors::root;
@@ -57,18 +57,18 @@ fn with_failing_registry_actor(
     server: Server,
     store: RegistryStore,
     options: Options,
-    (check, how): (u32, Verdict),
+    (check, how): (u32, HookAction),
 ) -> (Simulation, Arc<Mutex<u32>>) {
     let ends = Arc::new(Mutex::new(0));
     let hook = {
         let ends = ends.clone();
         move |label: &str| {
             if label != "the registry actor handles the end of a check" {
-                return Verdict::Go;
+                return HookAction::Go;
             }
             let mut ends = ends.lock().unwrap();
             *ends += 1;
-            if *ends == check { how } else { Verdict::Go }
+            if *ends == check { how } else { HookAction::Go }
         }
     };
     let spawner = Spawner::hooked(Arc::new(hook));
@@ -254,7 +254,7 @@ fn retry_after_is_honoured_after_a_restart_of_the_registry_actor() {
         install_versions(&server, "many", HOST, 100, &digest);
         // Without a limit, all four checks of the host begin before the first one is refused.
         let options = Options { max_concurrent_reconciles: 0, ..once() };
-        let (sim, ends) = with_failing_registry_actor(server, store, options, (3, Verdict::Panic));
+        let (sim, ends) = with_failing_registry_actor(server, store, options, (3, HookAction::Panic));
         sim.until("the registry actor has failed", |_| *ends.lock().unwrap() >= 3).await;
         tokio::time::sleep(Duration::from_secs(115)).await;
         assert_eq!(current(&sim).restarts, 1);
@@ -380,7 +380,7 @@ fn there_is_one_check_per_interval_and_unchanged_results_cause_no_writes() {
 
 #[test]
 fn a_restart_of_the_registry_actor_loses_no_version_and_exceeds_no_rate_limit() {
-    for how in [Verdict::Panic, Verdict::Stop] {
+    for how in [HookAction::Panic, HookAction::Stop] {
         on_paused_time(move || async move {
             let (server, store) = servers();
             let log = watch(&store, |_| Fault::Latency(Duration::from_millis(300)));
@@ -452,7 +452,7 @@ fn checks_lost_in_a_restart_of_the_registry_actor_are_repeated_within_an_interva
         install_versions(&server, "many", HOST, 400, &digest);
         // By then the versions know that their checks will take 15 minutes.
         let (sim, ends) =
-            with_failing_registry_actor(server, store, test_support::options(), (60, Verdict::Panic));
+            with_failing_registry_actor(server, store, test_support::options(), (60, HookAction::Panic));
         while *ends.lock().unwrap() < 60 {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
@@ -498,7 +498,7 @@ fn a_panicking_check_counts_as_an_error_and_is_repeated() {
             move |label: &str| {
                 let first =
                     label.starts_with("check of ") && !std::mem::replace(&mut *hit.lock().unwrap(), true);
-                if first { Verdict::Panic } else { Verdict::Go }
+                if first { HookAction::Panic } else { HookAction::Go }
             }
         };
         let spawner = object_actors::Spawner::hooked(Arc::new(hook));

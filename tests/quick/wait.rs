@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::cli::dev::clusters;
-use solar_pipeline::apply::{self, Flags, Job, Origin, Outcome};
+use solar_pipeline::apply::{self, ApplySuccess, Flags, Job, Origin};
 use solar_pipeline::record::Set;
 use solar_pipeline::wait::{self, Format, Report, Which};
 use test_support::fleet::{broken, counts, replicas};
@@ -91,7 +91,7 @@ impl Pipeline {
             chart: None,
         });
         match apply::store(&job, Ok(objects.collect())).await {
-            Ok(Outcome::Applied(number)) => Which::Run(number),
+            Ok(ApplySuccess::Applied(number)) => Which::Run(number),
             other => panic!("{other:?}"),
         }
     }

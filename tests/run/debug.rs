@@ -10,7 +10,7 @@ use http::HeaderMap;
 use kube::api::{Patch, PatchParams};
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb, WatchFault};
 use metrics_exporter_prometheus::PrometheusBuilder;
-use object_actors::{ReconcileReason, Spawner, Verdict};
+use object_actors::{HookAction, ReconcileReason, Spawner};
 use oci_embedded::{Behaviour, Fault};
 use serde_json::{Value, json};
 use solar_api::Release;
@@ -600,7 +600,7 @@ fn the_pages_work_while_a_reader_of_the_cache_blocks_all_threads() {
                 // Returns an error when the test drops the sender.
                 let _ = held.lock().unwrap_or_else(PoisonError::into_inner).recv();
             }
-            Verdict::Go
+            HookAction::Go
         }
     };
     let page = threads::run(2, |arbiters| async move {
@@ -656,7 +656,7 @@ fn a_blocked_actor_is_shown_with_the_message_that_it_handles() {
             // Returns an error when the test drops the sender.
             let _ = held.lock().unwrap_or_else(PoisonError::into_inner).recv();
         }
-        Verdict::Go
+        HookAction::Go
     };
     let found = threads::run(2, |arbiters| async move {
         let (server, _) = test_servers();

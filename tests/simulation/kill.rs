@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use kube_embedded::{Fault as ApiFault, RequestInfo};
-use object_actors::Verdict;
+use object_actors::HookAction;
 use oci_embedded::{Fault as OciFault, RegistryOperation};
 use tokio::sync::Notify;
 
@@ -129,14 +129,14 @@ impl Kill {
     }
 
     /// Decides what happens to a poll.
-    pub fn on_poll(&self, label: &str) -> Verdict {
+    pub fn on_poll(&self, label: &str) -> HookAction {
         let mut state = self.lock();
         if label.contains(" handles ") {
             // Handling a message sends no requests.
-            return Verdict::Go;
+            return HookAction::Go;
         }
         match state.phase {
-            Phase::Dead => return Verdict::Freeze,
+            Phase::Dead => return HookAction::Freeze,
             Phase::Dying(_) => {
                 state.polls_left -= 1;
                 if state.polls_left == 0 {
@@ -150,7 +150,7 @@ impl Kill {
         if state.phase == Phase::Alive && self.point == Point::Poll(state.polls) {
             self.die(&mut state);
         }
-        if state.phase == Phase::Dead { Verdict::Freeze } else { Verdict::Go }
+        if state.phase == Phase::Dead { HookAction::Freeze } else { HookAction::Go }
     }
 
     /// Returns the fault for a request to the API server, if any.

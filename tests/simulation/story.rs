@@ -9,7 +9,7 @@ use std::time::Duration;
 use actix_rt::System;
 use jiff::Timestamp;
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRates, RequestInfo, Server, TokioClock, Verb};
-use object_actors::{Spawner, Verdict};
+use object_actors::{HookAction, Spawner};
 use oci_embedded::{
     Access, Behaviour, Fault as OciFault, RegistryOperation, RegistryStore, RequestInfo as OciRequestInfo,
 };
@@ -436,7 +436,7 @@ impl Story {
         let hook = {
             let (world, kill) = (world.clone(), kill.clone());
             move |label: &str| {
-                let verdict = if world.is_spinning() { Verdict::Freeze } else { kill.on_poll(label) };
+                let verdict = if world.is_spinning() { HookAction::Freeze } else { kill.on_poll(label) };
                 world.descriptors.lock().unwrap().polls(label);
                 world.trace.line(format_args!("poll {label} {verdict:?}"));
                 verdict

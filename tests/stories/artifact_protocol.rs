@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb, WatchFault};
-use object_actors::Verdict;
+use object_actors::HookAction;
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation};
 use oci_registry::{Artifact, Reference};
 use serde_json::{Value, json};
@@ -106,7 +106,7 @@ fn a_ticket_ends_with_its_job_even_if_the_actor_panics_at_the_jobs_last_message(
             let is_deaf = is_deaf.clone();
             move |label: &str| {
                 let asked = label.starts_with("RenderArtifact") && label.ends_with(" handles a notification");
-                if asked && is_deaf.load(Ordering::SeqCst) { Verdict::Panic } else { Verdict::Go }
+                if asked && is_deaf.load(Ordering::SeqCst) { HookAction::Panic } else { HookAction::Go }
             }
         };
         let sim = Simulation::hooked(options(), Arc::new(hook));

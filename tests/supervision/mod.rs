@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use object_actors::{PollHook, Verdict};
+use object_actors::{HookAction, PollHook};
 use serde_json::json;
 use solar_controller::actors::root::State;
 use test_support::{Simulation, on_paused_time};
@@ -45,7 +45,7 @@ const TOUCHED: &str = r#"{"metadata": {"labels": {"touched": "yes"}}}"#;
 struct Case {
     part: String,
     stage: &'static str,
-    how: Verdict,
+    how: HookAction,
     /// Where the fault is injected.
     place: Place,
     when: When,
@@ -106,7 +106,7 @@ fn cases() -> Vec<Case> {
             cases.push(Case { part: format!("{kind} actor"), stage, how, place, when, lost });
         };
         let message = |what| Place::Message(actor.clone(), what);
-        for how in [Verdict::Panic, Verdict::Stop] {
+        for how in [HookAction::Panic, HookAction::Stop] {
             add(
                 "started: its first notification",
                 how,
@@ -145,14 +145,14 @@ fn cases() -> Vec<Case> {
         }
         add(
             "reconciling",
-            Verdict::Panic,
+            HookAction::Panic,
             Place::Task(actor.clone()),
             When::Starting,
             "the reconcile and the messages that it was handling; the senders repeat them",
         );
         add(
             "stopping: reconciling",
-            Verdict::Panic,
+            HookAction::Panic,
             Place::Task(actor.clone()),
             When::Ending,
             "the reconcile; the next process repeats it",
@@ -164,7 +164,7 @@ fn cases() -> Vec<Case> {
     add(
         "job of a RenderTask",
         "running",
-        Verdict::Panic,
+        HookAction::Panic,
         Place::Task("job of ".into()),
         When::Starting,
         "the render; the RenderTask tries again",
@@ -172,7 +172,7 @@ fn cases() -> Vec<Case> {
     add(
         "background task of a Target",
         "running",
-        Verdict::Panic,
+        HookAction::Panic,
         Place::Task("background task of Target".into()),
         When::Starting,
         "its result; the Target starts it again",
@@ -180,13 +180,13 @@ fn cases() -> Vec<Case> {
     add(
         "check of a ComponentVersion",
         "running",
-        Verdict::Panic,
+        HookAction::Panic,
         Place::Task("check of ".into()),
         When::Starting,
         "the check, which counts as unanswered; the next one follows as scheduled",
     );
     for message in ["CheckManifest", "the end of a check"] {
-        for how in [Verdict::Panic, Verdict::Stop] {
+        for how in [HookAction::Panic, HookAction::Stop] {
             add(
                 REGISTRY_ACTOR,
                 message,
@@ -202,7 +202,7 @@ fn cases() -> Vec<Case> {
         add(
             &format!("watch loop of {loop_}"),
             "running",
-            Verdict::Panic,
+            HookAction::Panic,
             place,
             When::Starting,
             "its position in the stream; it lists all objects again",
@@ -214,7 +214,7 @@ fn cases() -> Vec<Case> {
         ("a watch", "its start"),
     ];
     for (part, message) in parts {
-        for how in [Verdict::Panic, Verdict::Stop] {
+        for how in [HookAction::Panic, HookAction::Stop] {
             add(
                 part,
                 message,
@@ -230,7 +230,7 @@ fn cases() -> Vec<Case> {
         add(
             &part,
             "running",
-            Verdict::Panic,
+            HookAction::Panic,
             Place::Task(task.to_owned()),
             When::Starting,
             "everything in memory; the next process reads it from the API server",
@@ -258,7 +258,7 @@ impl Injection {
         Arc::new(move |label| injection.look(label))
     }
 
-    fn look(&self, label: &str) -> Verdict {
+    fn look(&self, label: &str) -> HookAction {
         let mut progress = self.state.lock().unwrap();
         let place = &self.case.place;
         match &progress.hit {
@@ -270,9 +270,9 @@ impl Injection {
             }
             Some((_, who)) if progress.again.is_none() && is_again(who, label) => {
                 progress.again = Some(Instant::now());
-                Verdict::Go
+                HookAction::Go
             }
-            _ => Verdict::Go,
+            _ => HookAction::Go,
         }
     }
 
@@ -373,7 +373,7 @@ async fn disturb_all(sim: &Simulation) {
 
 fn row(case: &Case) -> String {
     let Case { part, stage, lost, .. } = case;
-    let how = if case.how == Verdict::Panic { "panics" } else { "is stopped" };
+    let how = if case.how == HookAction::Panic { "panics" } else { "is stopped" };
     println!("{part}: {stage}: {how}");
     let case = case.clone();
     let (who, after) = match on_paused_time(move || run(case)) {

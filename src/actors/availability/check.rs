@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use oci_registry::{Digest, InvalidName};
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::component_version::availability::{Checked, Finding, Subject, subject};
+use solar_core::component_version::availability::{AvailabilityFinding, Checked, Subject, subject};
 use solar_core::naming::object::ObjectName;
 
 use crate::actors::shared::access;
@@ -45,11 +45,12 @@ pub async fn check(app: Arc<App>, version: ObjectName) -> Option<CheckEnd> {
     let answer = tokio::time::timeout(TIMEOUT, found(&app, &cached, &subject)).await;
     let answer = answer.unwrap_or_else(|_| Err(format!("no answer within {} s", TIMEOUT.as_secs()).into()));
     let (finding, refused) = match answer {
-        Ok(true) => (Finding::Present, None),
-        Ok(false) => (Finding::Absent, None),
-        Err(Unknown { why, refused }) => {
-            (Finding::Failed(format!("{} could not be checked: {why}", subject.reference())), refused)
-        }
+        Ok(true) => (AvailabilityFinding::Present, None),
+        Ok(false) => (AvailabilityFinding::Absent, None),
+        Err(Unknown { why, refused }) => (
+            AvailabilityFinding::Failed(format!("{} could not be checked: {why}", subject.reference())),
+            refused,
+        ),
     };
     let checked = Checked {
         mark: subject.mark,

@@ -16,7 +16,7 @@ use actix::fut::ActorFutureExt;
 use actix::{Actor, AsyncContext, Context, Handler, SpawnHandle, Supervised, WrapFuture};
 use object_actors::{Died, guard};
 use solar_core::component_version::COMPONENT_VERSION;
-use solar_core::component_version::availability::{Checked, Finding, Turn, Turns};
+use solar_core::component_version::availability::{AvailabilityFinding, Checked, Turn, Turns};
 use solar_core::naming::object::ObjectName;
 use solar_core::store::actor::{ActorKey, ActorKind};
 use solar_core::time::moment::Moment;
@@ -294,8 +294,10 @@ impl RegistryActor {
         tracing::warn!(target: log_targets::REGISTRY_ACTOR, %version, %died, "an availability check had no result");
         metrics::counter!("solar_availability_checks_total", "result" => "died").increment(1);
         let Some((cached, subject)) = wanted(&self.app, version) else { return };
-        let finding =
-            Finding::Failed(format!("{} could not be checked: the check {died}", subject.reference()));
+        let finding = AvailabilityFinding::Failed(format!(
+            "{} could not be checked: the check {died}",
+            subject.reference()
+        ));
         let checked = Checked {
             mark: subject.mark,
             recheck: cached.recheck.clone(),

@@ -15,7 +15,7 @@ use solar_core::charts::layout;
 use solar_core::component::package::Destination;
 use solar_core::component_version::{CachedComponentVersion, ChartCopy};
 use solar_core::discovery::SkipReason::{InvalidChart, Unavailable};
-use solar_core::discovery::{self, Outcome, Skip};
+use solar_core::discovery::{self, Skip, TagResult};
 use solar_core::naming::object::ObjectName;
 use solar_core::registry::{CachedRegistry, serving};
 use url::Url;
@@ -85,13 +85,13 @@ impl HelmChart<'_> {
         &self,
         version: &str,
         existing: Option<&CachedComponentVersion>,
-    ) -> Result<Outcome, Skip> {
+    ) -> Result<TagResult, Skip> {
         let app = self.source.app;
         let Some(existing) = existing else {
             let (digest, found) = self.copy(version).await?;
             return objects::create_version(app, self.component, version, &digest, found)
                 .await
-                .map(|()| Outcome::Known);
+                .map(|()| TagResult::Known);
         };
         let listed = self.listed_digest(version);
         if listed.as_ref().is_some_and(|it| discovery::takes_content(&app.cache.read(), existing, it)) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures::{FutureExt as _, StreamExt as _, stream};
 use oci_registry::{Digest, Manifest, Reference};
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::discovery::{self, Done, Job, Origin, Outcome, Scope, Skip, SkipReason, Source};
+use solar_core::discovery::{self, Done, Job, Origin, Scope, Skip, SkipReason, Source, TagResult};
 use tokio::sync::OnceCell;
 
 use super::helm_repository::HelmChart;
@@ -109,7 +109,7 @@ async fn take_content(
     source: &Repository<'_>,
     version: &CachedComponentVersion,
     digest: &Digest,
-) -> Result<Outcome, Skip> {
+) -> Result<TagResult, Skip> {
     let (of_chart, chart) = source.chart(&source.manifest(&digest.clone().into()).await?).await?;
     let found = Found::of_chart(&version.component.name, &source.endpoint, source.name, &of_chart, chart);
     objects::replace_content(source.app, version, digest, found).await
@@ -129,7 +129,7 @@ async fn versions(
     app: &App,
     scope: &Scope,
     repository: &str,
-    tags: &[(String, Outcome)],
+    tags: &[(String, TagResult)],
 ) -> Result<Done, Skip> {
     let source = Repository::open(app, &scope.registry, repository).await?;
     let reader = Reader { scope, source, component: OnceCell::new(), throttled: OnceLock::new() };
@@ -144,30 +144,30 @@ async fn versions(
 }
 
 impl Reader<'_> {
-    fn skipped(&self, skip: Skip) -> Outcome {
+    fn skipped(&self, skip: Skip) -> TagResult {
         if skip.retry_after.is_some() {
             self.throttled.get_or_init(|| skip.clone());
         }
-        Outcome::Skipped(skip.into())
+        TagResult::Skipped(skip.into())
     }
 
     async fn read(
         &self,
         tag: &str,
-        last: &Outcome,
+        last: &TagResult,
         existing: Option<&CachedComponentVersion>,
-    ) -> Result<Outcome, Skip> {
+    ) -> Result<TagResult, Skip> {
         let Self { source, throttled, .. } = self;
         throttled.get().cloned().map_or(Ok(()), Err)?;
         if let Some((component, spec)) = self.scope.helm_repository() {
             return HelmChart { source, component, spec }.read(&self.scope.version(tag), existing).await;
         }
         if let Some(version) = existing {
-            let Origin::Discovery(label) = &version.origin else { return Ok(Outcome::Known) };
+            let Origin::Discovery(label) = &version.origin else { return Ok(TagResult::Known) };
             if let Some(copy) = &version.copy {
                 copies::look_after(source, version, copy).await?;
             }
-            let Some(digest) = source.digest(tag).await? else { return Ok(Outcome::Unread) };
+            let Some(digest) = source.digest(tag).await? else { return Ok(TagResult::Unread) };
             if discovery::takes_content(&source.app.cache.read(), version, digest.as_str()) {
                 let digest = &digest;
                 return source
@@ -176,7 +176,7 @@ impl Reader<'_> {
             }
             return objects::update(source, version, label, &digest).await;
         }
-        if let Outcome::Skipped(skip) = last
+        if let TagResult::Skipped(skip) = last
             && let Some(invalid) = &skip.digest
             && source.digest(tag).await?.is_some_and(|digest| digest.as_str() == invalid)
         {
@@ -184,7 +184,7 @@ impl Reader<'_> {
         }
         let created =
             source.within_budget(tag, |source| async move { self.discover(&source, tag).await }).await;
-        created.map(|()| Outcome::Known).inspect_err(|_| objects::count("skipped"))
+        created.map(|()| TagResult::Known).inspect_err(|_| objects::count("skipped"))
     }
 
     async fn discover(&self, source: &Repository<'_>, tag: &str) -> Result<(), Skip> {

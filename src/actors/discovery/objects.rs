@@ -18,7 +18,7 @@ use solar_api::{
 };
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::discovery::{self, Change, Location, Outcome, Scope, Skip, names};
+use solar_core::discovery::{self, Change, Location, Scope, Skip, TagResult, names};
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition::{self, Wanted, fit_text};
 
@@ -238,12 +238,12 @@ pub(super) async fn update(
     version: &CachedComponentVersion,
     label: &str,
     digest: &Digest,
-) -> Result<Outcome, Skip> {
+) -> Result<TagResult, Skip> {
     let (app, meta) = (source.app, &version.meta);
     match discovery::change(version.descriptor.digest.as_deref(), label, digest.as_str()) {
         Change::Complete => {
             let Some(Location { prefix, name }) = Location::of(source.name) else {
-                return Ok(Outcome::Known);
+                return Ok(TagResult::Known);
             };
             let spec = json!({ "digest": digest.as_str(), "registry": source.endpoint.host, "namespace": prefix, "componentName": name });
             // Only these fields are written, so a newer status need not cause a conflict.
@@ -251,7 +251,7 @@ pub(super) async fn update(
             write(app, app.api.merge::<ComponentVersion>(&meta.name, expect, json!({ "spec": spec })))
                 .await?;
             count("completed");
-            Ok(Outcome::Known)
+            Ok(TagResult::Known)
         }
         Change::Same => note_move(app, version, None).await,
         Change::Moved => note_move(app, version, Some(digest.as_str())).await,
@@ -263,7 +263,7 @@ pub(super) async fn note_move(
     app: &App,
     version: &CachedComponentVersion,
     digest: Option<&str>,
-) -> Result<Outcome, Skip> {
+) -> Result<TagResult, Skip> {
     let (meta, stored) = (&version.meta, version.status.get());
     let mut status = ComponentVersionStatus { tag_digest: digest.map(str::to_owned), ..stored.clone() };
     if let Some(digest) = digest {
@@ -277,7 +277,7 @@ pub(super) async fn note_move(
     }
     let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
     write(app, app.api.write_status::<ComponentVersion, _>(&meta.name, expect, &stored, &status)).await?;
-    Ok(if digest.is_some() { Outcome::Moved } else { Outcome::Known })
+    Ok(if digest.is_some() { TagResult::Moved } else { TagResult::Known })
 }
 
 /// Records the `digest` that the index has for a `version` without one, so that its next change is seen.
@@ -298,7 +298,7 @@ pub(super) async fn replace_content(
     version: &CachedComponentVersion,
     digest: &Digest,
     found: Found,
-) -> Result<Outcome, Skip> {
+) -> Result<TagResult, Skip> {
     let mut resources = json!(found.resources);
     // A merge would keep these from the earlier chart.
     for field in ["description", "appVersion"] {

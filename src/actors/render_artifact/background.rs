@@ -6,7 +6,7 @@ use solar_core::render_artifact::{BackgroundTask, Delay};
 
 use super::check::{tag_checked, tell_of_later_bootstrap};
 use super::cleanup::{cleaned_up, note_unanswered};
-use super::memory::{Finding, RenderArtifactKind};
+use super::memory::{RegistryAnswer, RenderArtifactKind};
 use super::own::known;
 use crate::actors::shared::error::ReconcileError;
 
@@ -28,7 +28,7 @@ pub(super) async fn handle_result(ctx: &mut Context<RenderArtifactKind>) -> Resu
     ctx.memory().core.task_ended();
     let artifact = known(ctx);
     match finding {
-        Finding::TagChecked { uid, last_ticket, found, later } => {
+        RegistryAnswer::TagChecked { uid, last_ticket, found, later } => {
             let Some(artifact) = artifact.filter(|artifact| artifact.meta.uid == uid) else { return Ok(()) };
             if let Some(highest) = later {
                 tell_of_later_bootstrap(ctx, &artifact, highest);
@@ -40,19 +40,19 @@ pub(super) async fn handle_result(ctx: &mut Context<RenderArtifactKind>) -> Resu
             }
             tag_checked(ctx, &artifact, found).await
         }
-        Finding::TagForBind(tag_check) => {
+        RegistryAnswer::TagForBind(tag_check) => {
             let jitter = ctx.rng.f64();
             ctx.memory().core.checked_for_bind(tag_check, jitter);
             Ok(())
         }
         // This reconcile reads the objects again before it decides.
-        Finding::NotTried => Ok(()),
-        Finding::NotConfirmed(error) => {
+        RegistryAnswer::NotTried => Ok(()),
+        RegistryAnswer::NotConfirmed(error) => {
             let (now, jitter) = (ctx.app.now(), ctx.rng.f64());
             ctx.memory().core.cleanup_postponed(Delay::usual(jitter), now);
             Err(error)
         }
-        Finding::CleanedUp { uid, result } => {
+        RegistryAnswer::CleanedUp { uid, result } => {
             // This concerns the tag, so it applies even if the artifact was replaced.
             note_unanswered(ctx);
             if let Some(artifact) = artifact.filter(|artifact| artifact.meta.uid == uid) {

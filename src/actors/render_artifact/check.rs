@@ -18,7 +18,7 @@ use solar_core::time::moment::Moment;
 use solar_core::time::schedule;
 
 use super::credentials::{any_endpoint, endpoint};
-use super::memory::{Finding, RenderArtifactKind};
+use super::memory::{RegistryAnswer, RenderArtifactKind};
 use super::own::{known, write_status};
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::{ReconcileError, failed_check};
@@ -53,7 +53,7 @@ pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedR
             },
             Err(error) => (Err(error.to_string().into()), None),
         };
-        Finding::TagChecked { uid, last_ticket, found, later }
+        RegistryAnswer::TagChecked { uid, last_ticket, found, later }
     });
 }
 
@@ -72,7 +72,7 @@ pub(super) fn for_bind(ctx: &mut Context<RenderArtifactKind>, registry: ObjectNa
     ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
         let uid = artifact.meta.uid.clone();
         let found = see(&app, "Target", &artifact, Some(&registry)).await;
-        Finding::TagForBind(TagCheck { uid, registry, found })
+        RegistryAnswer::TagForBind(TagCheck { uid, registry, found })
     });
 }
 

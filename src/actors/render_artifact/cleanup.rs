@@ -18,7 +18,7 @@ use solar_core::reporting::event::NewEvent;
 
 use super::api::stays;
 use super::credentials::{any_endpoint, cleanup_fingerprint};
-use super::memory::{CLEANUP_TIMEOUT, Cleaned, Finding, RenderArtifactKind};
+use super::memory::{CLEANUP_TIMEOUT, Cleaned, RegistryAnswer, RenderArtifactKind};
 use super::other_hosts;
 use super::own::{emit, event, lock, log_cleanup, with_view, write_status};
 use crate::actors::shared::app::App;
@@ -40,7 +40,7 @@ pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedR
     };
     let app = ctx.app.clone();
     ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
-        clean_up(&app, &artifact, progress).await.unwrap_or_else(Finding::NotConfirmed)
+        clean_up(&app, &artifact, progress).await.unwrap_or_else(RegistryAnswer::NotConfirmed)
     });
 }
 
@@ -48,9 +48,11 @@ async fn clean_up(
     app: &App,
     artifact: &CachedRenderArtifact,
     progress: Arc<Mutex<UntagProgress>>,
-) -> Result<Finding, ReconcileError> {
+) -> Result<RegistryAnswer, ReconcileError> {
     // This task may have waited a long time for a slow registry, so the earlier reads are no longer valid.
-    let Some(artifact) = still_unbound(app, &artifact.meta).await? else { return Ok(Finding::NotTried) };
+    let Some(artifact) = still_unbound(app, &artifact.meta).await? else {
+        return Ok(RegistryAnswer::NotTried);
+    };
     // The progress of earlier attempts is written back even if this task is dropped midway.
     let known = lock(&progress).clone();
     let mut carried = Carried { progress: known, home: progress };
@@ -65,10 +67,10 @@ async fn clean_up(
         }
         // If both were bound again meanwhile, for example by a restored backup, each could leave the tag to the other.
         if still_unbound(app, &artifact.meta).await?.is_none() {
-            return Ok(Finding::NotTried);
+            return Ok(RegistryAnswer::NotTried);
         }
     }
-    Ok(Finding::CleanedUp { uid: artifact.meta.uid, result })
+    Ok(RegistryAnswer::CleanedUp { uid: artifact.meta.uid, result })
 }
 
 /// Returns the current artifact if API reads confirm that its tag should still be deleted.

@@ -46,7 +46,7 @@ pub struct Memory {
 
 /// The result of a background task.
 #[derive(Debug)]
-pub enum Finding {
+pub enum RegistryAnswer {
     /// The tag was checked.
     TagChecked {
         /// The artifact's uid.

@@ -46,7 +46,7 @@ use crate::adapters::kubernetes::{ApiError, Expect, Problem, add_finalizer, remo
 use crate::messages::render_artifact::ArtifactMessage;
 use api::{confirm, read, read_deleted, repin, stays};
 use credentials::cleanup_fingerprint;
-pub use memory::{Finding, Memory, RenderArtifactKind};
+pub use memory::{Memory, RegistryAnswer, RenderArtifactKind};
 use own::{emit, keep_artifact, keep_or_forget_artifact, known, lock, with_view, write_status};
 
 /// How often to check whether a job or the pool still holds the open ticket.
@@ -59,7 +59,7 @@ impl Reconciler for RenderArtifactKind {
     type App = App;
     type Message = ArtifactMessage;
     type Memory = Memory;
-    type BackgroundResult = Finding;
+    type BackgroundResult = RegistryAnswer;
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {

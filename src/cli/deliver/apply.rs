@@ -10,7 +10,7 @@ use solar_cluster::Connection;
 use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
 use solar_explain::escape::word;
-use solar_pipeline::apply::{self, Failure, Flags, Job, Line, MAX_ERRORS, Origin, Outcome};
+use solar_pipeline::apply::{self, ApplySuccess, Failure, Flags, Job, Line, MAX_ERRORS, Origin};
 use solar_pipeline::record::{DEFAULT_SET, Set};
 use solar_pipeline::wait::{Format, Which};
 use solar_plan::{Builder, Place};
@@ -104,7 +104,7 @@ fn apply_and_wait(args: &ApplyArgs) -> Result<ExitCode, Failure> {
     let (outcome, origin) = stored.map_err(Failure::Refused)??;
     let which = match (outcome, origin.clean_commit().map(str::to_owned)) {
         (_, Some(revision)) if args.wait => Which::Commit { revision, checkout: origin.checkout },
-        (Outcome::Applied(number), None) if args.wait => Which::Run(number),
+        (ApplySuccess::Applied(number), None) if args.wait => Which::Run(number),
         _ => return Ok(ExitCode::SUCCESS),
     };
     Ok(super::wait::after_apply(&connection, &set, which, args.timeout, args.output))
@@ -116,7 +116,7 @@ fn store(
     Connection { runtime, client, .. }: &Connection,
     set: &Set,
     cancel: &CancellationToken,
-) -> Result<(Outcome, Origin), Failure> {
+) -> Result<(ApplySuccess, Origin), Failure> {
     let place = Place { namespace: args.namespace.as_deref(), may_be_empty: true, ..Place::default() };
     let access = build::access(&args.registries, args.push.as_ref().filter(|_| args.plain_http));
     let mut built = Builder { root: args.root.as_deref(), timeout: args.build_timeout, access }

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use clap::{Args, ValueEnum as _};
 use serde::Serialize;
 use solar_core::reporting::wording::counted;
-use solar_doctor::checks::{Check, Verdict};
-use solar_doctor::objects::Finding;
+use solar_doctor::checks::{Check, CheckStatus};
+use solar_doctor::objects::DoctorFinding;
 use solar_doctor::{agents, read};
 use solar_explain::escape;
 use solar_terminal::program::as_typed;
@@ -37,7 +37,7 @@ pub struct DoctorArgs {
 #[derive(Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Report {
-    findings: Vec<Named<Finding>>,
+    findings: Vec<Named<DoctorFinding>>,
     not_checked: Vec<Named<Unknown>>,
     passed: Vec<Check>,
     agent_versions: Vec<agents::Version>,
@@ -68,9 +68,9 @@ pub fn run(args: &DoctorArgs) -> Result<ExitCode, String> {
     let mut report = Report::default();
     for &check in Check::value_variants().iter().filter(|it| !args.skip.contains(it)) {
         match check.run(&facts) {
-            Verdict::Passed => report.passed.push(check),
-            Verdict::Found(result) => report.findings.push(Named { check, result }),
-            Verdict::Unknown(why) => report.not_checked.push(Named { check, result: Unknown { why } }),
+            CheckStatus::Passed => report.passed.push(check),
+            CheckStatus::Found(result) => report.findings.push(Named { check, result }),
+            CheckStatus::Unknown(why) => report.not_checked.push(Named { check, result: Unknown { why } }),
         }
     }
     if !args.skip.contains(&Check::Agents) {
@@ -90,7 +90,7 @@ fn text(report: &Report, terminal: Terminal) -> String {
     let mut text = String::new();
     // Writing to a String does not fail.
     for Named { check, result } in &report.findings {
-        let Finding { message, objects, advice } = result;
+        let DoctorFinding { message, objects, advice } = result;
         let _ = writeln!(
             text,
             "{} {}",

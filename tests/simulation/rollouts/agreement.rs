@@ -5,11 +5,11 @@ use solar_core::delivery::{Contact, State};
 use solar_core::targets::deliveries;
 use test_support::Simulation;
 
-use super::attempt::Verdict;
+use super::attempt::PromisesKept;
 use super::commands::COPY;
 
 /// Checks a fleet whose Targets are not suspended.
-pub fn check(sim: &Simulation) -> Verdict {
+pub fn check(sim: &Simulation) -> PromisesKept {
     let status = sim.server.get_object("Release", "fleet", "web").unwrap()["status"].take();
     let app = &sim.running.app;
     let (cache, wanted) = (app.cache.read(), status["rollout"]["revision"].as_str());
@@ -58,7 +58,7 @@ pub fn check(sim: &Simulation) -> Verdict {
 }
 
 /// Checks that no more Targets are done than have passed their gate or are skipped.
-fn gates_agree(sim: &Simulation, state: &serde_json::Value, installed: u64, pushed: u64) -> Verdict {
+fn gates_agree(sim: &Simulation, state: &serde_json::Value, installed: u64, pushed: u64) -> PromisesKept {
     let spec = sim.server.get_object("Release", "fleet", "web").unwrap()["spec"]["rollout"].take();
     let list = |value: &serde_json::Value| value.as_array().cloned().unwrap_or_default();
     let skipped = list(&spec["skips"]).iter().filter(|it| it["revision"] == state["revision"]).count() as u64;

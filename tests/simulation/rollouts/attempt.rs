@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cluster::{Outcome, Revision};
+use super::cluster::{Revision, WorkloadState};
 use super::plan::{BATCH_INTERVAL, Plan};
 use super::recent::{Moment, REACTION, is_known};
 use super::site::{Site, Sites};
@@ -11,7 +11,7 @@ use super::site::{Site, Sites};
 pub const UNHEALTHY_FOR: u64 = 30;
 
 /// `Err` says which promise is broken.
-pub type Verdict = Result<(), String>;
+pub type PromisesKept = Result<(), String>;
 
 /// What an attempt is judged by.
 #[derive(Clone, Copy)]
@@ -122,11 +122,11 @@ impl Attempt {
 
     fn fails_on(&self, site: &Site, Facts { plan, second, started, .. }: Facts<'_>) -> bool {
         let has_failed = match site.heard.filter(|it| it.revision == self.revision).map(|it| it.outcome) {
-            Some(Outcome::Failed) => true,
-            Some(Outcome::Unhealthy(since)) => {
+            Some(WorkloadState::Failed) => true,
+            Some(WorkloadState::Unhealthy(since)) => {
                 since.max(started) + UNHEALTHY_FOR <= second && site.cluster.is_responsive()
             }
-            Some(Outcome::Healthy | Outcome::Degraded) | None => false,
+            Some(WorkloadState::Healthy | WorkloadState::Degraded) | None => false,
         };
         has_failed
             && site.given.get() == Some(self.revision)
@@ -135,7 +135,7 @@ impl Attempt {
     }
 
     /// Fails if more Targets have failed than all stages together allow.
-    pub fn is_within_budget(&self, plan: &Plan) -> Verdict {
+    pub fn is_within_budget(&self, plan: &Plan) -> PromisesKept {
         let failed: Vec<_> = self.failed.difference(&self.skipped).collect();
         if failed.len() > plan.stages.iter().map(|stage| stage.max_failed).sum() {
             return Err(format!("it has failed on {failed:?}, which never reported it as healthy again"));
@@ -144,7 +144,7 @@ impl Attempt {
     }
 
     /// Checks that the revision may leave all stages before `next`.
-    pub fn may_enter(&mut self, next: usize, facts: Facts<'_>) -> Verdict {
+    pub fn may_enter(&mut self, next: usize, facts: Facts<'_>) -> PromisesKept {
         self.is_within_budget(facts.plan)?;
         if next <= self.furthest {
             return Ok(());
@@ -195,7 +195,7 @@ impl Attempt {
     }
 
     /// Checks that a batch of the stage `at` may contain the Target `name` now.
-    fn may_hand_out(&mut self, name: &str, at: usize, facts: Facts<'_>) -> Verdict {
+    fn may_hand_out(&mut self, name: &str, at: usize, facts: Facts<'_>) -> PromisesKept {
         let Facts { plan, sites, now, second, .. } = facts;
         let stage = &plan.stages[at];
         self.may_enter(at, facts)?;
@@ -231,7 +231,7 @@ impl Attempt {
     }
 
     /// Checks that the Target `name` may get the revision in a stage that it has been in lately, and notes that it has.
-    pub fn hand_out(&mut self, name: &str, facts: Facts<'_>) -> Verdict {
+    pub fn hand_out(&mut self, name: &str, facts: Facts<'_>) -> PromisesKept {
         let site = &facts.sites[name];
         // A chart that was begun before a suspension only shows after it, so later failures cannot have stopped it.
         let begun = site.is_suspended.may_be_since(true, facts.now);

@@ -47,7 +47,7 @@ pub enum Trouble {
 
 /// The state of the workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum WorkloadState {
     Healthy,
     Failed,
     /// Since this second of the story.
@@ -60,7 +60,7 @@ pub enum Outcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct News {
     pub revision: Revision,
-    pub outcome: Outcome,
+    pub outcome: WorkloadState,
     /// The seconds since the cluster first ran the revision.
     pub age: u64,
 }
@@ -75,7 +75,7 @@ struct Chart {
 #[derive(PartialEq)]
 struct Subject {
     chart: usize,
-    outcome: Outcome,
+    outcome: WorkloadState,
     health: Health,
     uid: Value,
     request: Value,
@@ -86,7 +86,7 @@ struct Running {
     revision: Revision,
     workload: SimulatedWorkload,
     /// What the Pod was last told.
-    outcome: Outcome,
+    outcome: WorkloadState,
     health: Health,
     /// When the agent reports again by itself.
     due: Option<Timestamp>,
@@ -101,19 +101,25 @@ impl Running {
             Program::Serves
         };
         let workload = SimulatedWorkload::new("web", program, now);
-        Self { revision, workload, outcome: Outcome::Healthy, health: Health::default(), due: Some(now) }
+        Self {
+            revision,
+            workload,
+            outcome: WorkloadState::Healthy,
+            health: Health::default(),
+            due: Some(now),
+        }
     }
 
     /// Makes the Pod follow `outcome`. Returns whether the agent has a reason of its own to report.
-    fn follow(&mut self, outcome: Outcome, quality: Quality, now: Timestamp) -> bool {
+    fn follow(&mut self, outcome: WorkloadState, quality: Quality, now: Timestamp) -> bool {
         let before = std::mem::replace(&mut self.outcome, outcome);
-        if before == Outcome::Degraded && outcome != before {
+        if before == WorkloadState::Degraded && outcome != before {
             self.workload.change(now, Pod::reboot);
         }
         match outcome {
             _ if outcome == before => {}
-            Outcome::Degraded => self.workload.change(now, Pod::lose_node),
-            Outcome::Unhealthy(_) if quality != Quality::Restarts => {
+            WorkloadState::Degraded => self.workload.change(now, Pod::lose_node),
+            WorkloadState::Unhealthy(_) if quality != Quality::Restarts => {
                 self.workload.change(now, |pod, now| pod.set(Program::Crashes, now));
             }
             _ => {}
@@ -183,7 +189,7 @@ impl Cluster {
         self.pinned.is_none() && !matches!(self.trouble, Some(Trouble::Silent | Trouble::SailsAway))
     }
 
-    fn outcome(&mut self, revision: Revision, quality: Quality, second: u64) -> Outcome {
+    fn outcome(&mut self, revision: Revision, quality: Quality, second: u64) -> WorkloadState {
         // A new Pod of such a revision is ready at first, even if the cluster has run it before.
         if quality == Quality::Restarts && self.running.as_ref().is_none_or(|it| it.revision != revision) {
             self.first_runs.remove(&revision);
@@ -196,13 +202,13 @@ impl Cluster {
         };
         let earlier = self.unhealthy_since.take().filter(|(of, _)| *of == revision);
         if quality == Quality::FailsToInstall || self.trouble == Some(Trouble::FailsToInstall) {
-            Outcome::Failed
+            WorkloadState::Failed
         } else if has_crashed || self.trouble == Some(Trouble::Crashes) && quality != Quality::Restarts {
-            Outcome::Unhealthy(self.unhealthy_since.insert(earlier.unwrap_or((revision, second))).1)
+            WorkloadState::Unhealthy(self.unhealthy_since.insert(earlier.unwrap_or((revision, second))).1)
         } else if self.trouble == Some(Trouble::LostNode) && quality == Quality::Good {
-            Outcome::Degraded
+            WorkloadState::Degraded
         } else {
-            Outcome::Healthy
+            WorkloadState::Healthy
         }
     }
 
@@ -212,10 +218,10 @@ impl Cluster {
         &mut self,
         revision: Revision,
         quality: Quality,
-        outcome: Outcome,
+        outcome: WorkloadState,
         now: Timestamp,
     ) -> (Health, bool) {
-        let is_crashing = |outcome| matches!(outcome, Outcome::Unhealthy(_));
+        let is_crashing = |outcome| matches!(outcome, WorkloadState::Unhealthy(_));
         let kept = self
             .running
             .take()
@@ -257,7 +263,7 @@ impl Cluster {
             ..self.charts[chart].report.clone()
         };
         let entry = &mut report.releases[0];
-        if outcome == Outcome::Failed {
+        if outcome == WorkloadState::Failed {
             (entry.state, entry.message) = (ChartState::Failed, Some("Helm fails".into()));
         } else {
             entry.health = Some(health);

@@ -5,7 +5,7 @@ use serde_json::json;
 use solar_controller::cli::dev::cluster::StoredCharts;
 
 use super::agreement;
-use super::attempt::Verdict;
+use super::attempt::PromisesKept;
 use super::cluster::{Cluster, Quality};
 use super::commands::COPY;
 use super::recent::REACTION;
@@ -61,7 +61,7 @@ impl World {
         }
     }
 
-    fn is_complete(&self) -> Verdict {
+    fn is_complete(&self) -> PromisesKept {
         let content = self.judge.content.get();
         if self.rolled_out("reason") != "Complete" || self.judge.stable.get() != content {
             return Err(self.rolled_out("message").to_owned());
@@ -83,7 +83,7 @@ impl World {
     }
 
     /// A copy is a first installation, whatever the rollout of the original was doing.
-    fn copy_is_installed(&self) -> Verdict {
+    fn copy_is_installed(&self) -> PromisesKept {
         let (mut cluster, target) = (Cluster::new(0), self.sim.server.get_object("Target", "fleet", COPY));
         cluster.follow(&target.unwrap_or_default(), &StoredCharts(vec![&self.sim.store]), 0);
         // A Target whose first chart a restart has interrupted looks restored, and waits for the delay of removals.

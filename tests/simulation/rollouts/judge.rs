@@ -10,8 +10,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::attempt::{Attempt, Facts, UNHEALTHY_FOR, Verdict};
-use super::cluster::{News, Outcome, Revision};
+use super::attempt::{Attempt, Facts, PromisesKept, UNHEALTHY_FOR};
+use super::cluster::{News, Revision, WorkloadState};
 use super::commands::Undo;
 use super::plan::UNDO_AFTER;
 use super::recent::{Moment, Recent, is_known};
@@ -96,7 +96,7 @@ impl Judge {
     }
 
     /// `rollout undo` has set the spec to `revision`.
-    pub fn undid(&mut self, revision: Revision, how: Undo, facts: Facts<'_>) -> Verdict {
+    pub fn undid(&mut self, revision: Revision, how: Undo, facts: Facts<'_>) -> PromisesKept {
         let (before, now) = (self.content.get(), facts.now);
         if self.is_open() {
             self.withdrawn.entry(before).or_insert(now);
@@ -137,14 +137,14 @@ impl Judge {
     /// A report of the Target `name` has reached the API server.
     pub fn heard(&mut self, name: &str, news: News) {
         match news.outcome {
-            Outcome::Healthy => self.attempt(news.revision).note_healthy(name, news.age),
-            Outcome::Failed | Outcome::Unhealthy(_) => drop(self.faulty.insert(news.revision)),
-            Outcome::Degraded => {}
+            WorkloadState::Healthy => self.attempt(news.revision).note_healthy(name, news.age),
+            WorkloadState::Failed | WorkloadState::Unhealthy(_) => drop(self.faulty.insert(news.revision)),
+            WorkloadState::Degraded => {}
         }
     }
 
     /// The status of the Release names this stable revision, and these withdrawn ones.
-    pub fn read(&mut self, stable: Revision, listed: BTreeSet<Revision>, facts: Facts<'_>) -> Verdict {
+    pub fn read(&mut self, stable: Revision, listed: BTreeSet<Revision>, facts: Facts<'_>) -> PromisesKept {
         for revision in listed.difference(&self.listed) {
             if !self.undone.contains_key(revision) && !facts.plan.undoes_by_itself {
                 return Err(format!("{revision} is withdrawn, but nobody has undone it"));
@@ -180,7 +180,7 @@ impl Judge {
         from: Option<Revision>,
         to: Option<Revision>,
         facts: Facts<'_>,
-    ) -> Verdict {
+    ) -> PromisesKept {
         let now = facts.now;
         let to = to.ok_or_else(|| format!("{name} has lost the Release"))?;
         let refusal = |why: &str| format!("{name} has got {to} after {from:?}, but {why}");
@@ -204,7 +204,7 @@ impl Judge {
     }
 
     /// Checks what must have happened by now.
-    pub fn watch(&mut self, facts: Facts<'_>) -> Verdict {
+    pub fn watch(&mut self, facts: Facts<'_>) -> PromisesKept {
         let (content, now) = (self.content.get(), facts.now);
         for revision in self.content.possible(now) {
             let is_current = revision == content && !self.withdrawn.contains_key(&content);

@@ -1,6 +1,6 @@
 //! Chooses what happens next. Users react to the status, so that a short story gets far.
 
-use super::cluster::{Outcome, Quality, Trouble};
+use super::cluster::{Quality, Trouble, WorkloadState};
 use super::commands::Undo;
 use super::recent::REACTION;
 use super::world::World;
@@ -118,7 +118,7 @@ impl World {
         self.rng.shuffle(&mut names);
         let picked = names.into_iter().max_by_key(|(_, site)| {
             let has_it = !is_any && site.given.get() == Some(content);
-            (has_it, has_it && site.heard.is_some_and(|it| it.outcome != Outcome::Healthy))
+            (has_it, has_it && site.heard.is_some_and(|it| it.outcome != WorkloadState::Healthy))
         });
         picked.map(|(name, _)| name.clone())
     }

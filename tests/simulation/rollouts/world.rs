@@ -14,7 +14,7 @@ use solar_controller::cli::dev::cluster::StoredCharts;
 use test_support::Simulation;
 use test_support::scene::{install_platform, pass};
 
-use super::attempt::{Facts, Verdict};
+use super::attempt::{Facts, PromisesKept};
 use super::cluster::{Quality, Revision};
 use super::judge::Judge;
 use super::plan::{EPOCH, Plan};
@@ -130,7 +130,7 @@ impl World {
     }
 
     /// Ends the story if a promise is broken.
-    pub fn require(&self, verdict: Verdict) {
+    pub fn require(&self, verdict: PromisesKept) {
         if let Err(why) = verdict {
             let (log, state) = (self.log.join("\n"), &self.release["status"]["rollout"]);
             panic!("{why}\n{log}\n{state}\n{}", self.sim.describe());

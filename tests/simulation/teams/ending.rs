@@ -7,7 +7,7 @@ use test_support::scene::pass;
 use super::app::{ALL, App, CART, DATABASE, Mistake, WEB};
 use super::events::NEXT_LOOKUP;
 use super::git::{is_orphan, path};
-use super::judge::{DELAY, Verdict, commit, gives_way};
+use super::judge::{DELAY, PromisesKept, commit, gives_way};
 use super::site::{Link, Site};
 use super::world::World;
 
@@ -20,7 +20,7 @@ const MOST_VERSIONS: usize = 40;
 
 impl World {
     /// Checks that no Release is `Ready` while a cluster lacks its last commit.
-    pub fn ready_is_true(&self) -> Verdict {
+    pub fn ready_is_true(&self) -> PromisesKept {
         if self.second < self.calm_from + REACTION {
             return Ok(());
         }
@@ -64,7 +64,7 @@ impl World {
     }
 
     /// Returns what keeps the fleet from being what git says.
-    fn difference(&self) -> Verdict {
+    fn difference(&self) -> PromisesKept {
         for site in &self.sites {
             if site.versions() > MOST_VERSIONS * if self.versions.is_some() { 2 } else { 1 } {
                 return Err(format!("{} gets charts without end", site.name));
@@ -174,7 +174,7 @@ impl World {
     }
 
     /// Checks that held Releases cause no writes while nothing changes.
-    async fn comes_to_rest(&self) -> Verdict {
+    async fn comes_to_rest(&self) -> PromisesKept {
         for _ in 0..10 {
             let before = self.sim.server.resource_version();
             pass(Duration::from_mins(1)).await;

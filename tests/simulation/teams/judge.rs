@@ -14,7 +14,7 @@ const SLACK: u64 = 10;
 /// The seconds for which a removal counts against `maxUninstalls`, less the time that a push may take.
 const HOUR: u64 = 3_000;
 
-pub type Verdict = Result<(), String>;
+pub type PromisesKept = Result<(), String>;
 pub type Apps = BTreeMap<&'static str, App>;
 
 /// What people have done about one workload on one cluster.
@@ -86,7 +86,7 @@ impl Judge {
     }
 
     /// Judges what has happened on a cluster.
-    pub fn hear(&mut self, apps: &Apps, site: &Site, news: &News, second: u64) -> Verdict {
+    pub fn hear(&mut self, apps: &Apps, site: &Site, news: &News, second: u64) -> PromisesKept {
         for event in &news.events {
             if let Event::Installed(workload) | Event::Upgraded(workload) = event {
                 is_of_one_commit(site, workload)?;
@@ -120,7 +120,7 @@ impl Judge {
         Ok(())
     }
 
-    fn count(&mut self, app: &App, workload: &Workload, site: &'static str, second: u64) -> Verdict {
+    fn count(&mut self, app: &App, workload: &Workload, site: &'static str, second: u64) -> PromisesKept {
         // The limit does not belong to the copy.
         if workload.release_chart.ends_with("-copy") {
             return Ok(());
@@ -140,7 +140,7 @@ impl Judge {
 }
 
 /// Checks that a workload from a folder has the chart that was built with its values, and the strings of its own Target.
-fn is_of_one_commit(site: &Site, workload: &Workload) -> Verdict {
+fn is_of_one_commit(site: &Site, workload: &Workload) -> PromisesKept {
     let (name, chart) = (site.name, &workload.chart);
     if let Some(wanted) = workload.values["builtWith"].as_str()
         && workload.reference.digest != Some(super::platform::chart(chart, wanted).digest().to_string())

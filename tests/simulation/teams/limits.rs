@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use test_support::REGISTRY;
 
 use super::app::{CART, Mistake, SITES};
-use super::judge::{Verdict, commit};
+use super::judge::{PromisesKept, commit};
 use super::site::News;
 use super::versions::INDEX;
 use super::world::World;
@@ -79,7 +79,7 @@ impl World {
     }
 
     /// Checks that no cluster gets what the limits forbid, and production nothing that has not passed.
-    pub fn is_within_limits(&self, site: &str, news: &News) -> Verdict {
+    pub fn is_within_limits(&self, site: &str, news: &News) -> PromisesKept {
         let Some((limits, versions)) = self.limits.as_ref().zip(self.versions.as_ref()) else {
             return Ok(());
         };

@@ -12,7 +12,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 use super::app::{ALL, App, Source};
-use super::judge::{Verdict, commit};
+use super::judge::{PromisesKept, commit};
 use super::platform;
 use super::site::{News, Site};
 use super::world::World;
@@ -71,7 +71,7 @@ impl Recovery {
     }
 
     /// Judges what has happened on a cluster.
-    pub fn hear(&mut self, site: &Site, news: &News) -> Verdict {
+    pub fn hear(&mut self, site: &Site, news: &News) -> PromisesKept {
         for event in &news.events {
             let (Event::Installed(new) | Event::Upgraded(new)) = event else { continue };
             let old = self.running.insert((site.name, new.chart.clone()), new.clone());
@@ -242,7 +242,7 @@ impl World {
     }
 
     /// Checks that a Release which has accepted the last build of its version has it, too.
-    pub fn accepted_contents_are_taken(&self) -> Verdict {
+    pub fn accepted_contents_are_taken(&self) -> PromisesKept {
         let Some(recovery) = &self.recovery else { return Ok(()) };
         for app in self.apps.values().filter(|it| it.source == Source::Chart && it.mistake.is_none()) {
             let Some(last) = recovery.builds.get(&(app.chart, app.version)).and_then(|all| all.last()) else {

@@ -15,7 +15,7 @@ use test_support::scene::pass;
 
 use super::app::{ALL, App, SITES};
 use super::git::Git;
-use super::judge::{Apps, Judge, Verdict};
+use super::judge::{Apps, Judge, PromisesKept};
 use super::limits::{self, Limits};
 use super::recovery::Recovery;
 use super::site::Site;
@@ -162,7 +162,7 @@ impl World {
     }
 
     /// Ends the story if a promise is broken.
-    pub fn require(&self, verdict: Verdict) {
+    pub fn require(&self, verdict: PromisesKept) {
         if let Err(why) = verdict {
             panic!("{why}\n{}\n{}", self.log.join("\n"), self.sim.describe());
         }

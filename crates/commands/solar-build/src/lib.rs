@@ -78,7 +78,7 @@ pub struct Options<'a> {
 
 /// The result of [`build`]. Its texts may contain foreign text.
 #[derive(Debug)]
-pub struct Outcome {
+pub struct BuildResult {
     /// The objects in the order of their files, or all errors. Each error names its file.
     pub objects: Result<Vec<Object>, Vec<String>>,
     /// What may be a mistake.
@@ -92,14 +92,18 @@ pub struct Outcome {
 /// Builds the folders and merges the values files that the Releases in `sources` name. Writes only temporary files.
 ///
 /// It blocks, and must not be called from an async task.
-pub fn build(sources: &Sources, options: &Options<'_>) -> Outcome {
+pub fn build(sources: &Sources, options: &Options<'_>) -> BuildResult {
     build_with(sources, options, Access::default())
 }
 
 /// Like [`build`], with more `access` to the dependencies of charts.
-pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) -> Outcome {
-    let failed =
-        |why| Outcome { objects: Err(vec![why]), warnings: Vec::new(), root: None, read: BTreeSet::new() };
+pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) -> BuildResult {
+    let failed = |why| BuildResult {
+        objects: Err(vec![why]),
+        warnings: Vec::new(),
+        root: None,
+        read: BTreeSet::new(),
+    };
     let programs = match Programs::new(options.timeout, options.cancel.clone()) {
         Ok(programs) => programs,
         Err(why) => return failed(why),
@@ -121,7 +125,7 @@ pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) 
     let warnings = lock(&context.warnings).iter().cloned().collect();
     let mut read = &*lock(&context.used) | &*lock(&context.values_files);
     read.extend(sources.files.iter().filter_map(|it| it.path.canonicalize().ok()));
-    Outcome { objects, warnings, root: Some(context.root.path().to_owned()), read }
+    BuildResult { objects, warnings, root: Some(context.root.path().to_owned()), read }
 }
 
 fn open_root(

@@ -7,7 +7,7 @@ use solar_core::naming::object::ObjectName;
 use solar_core::naming::selector;
 use solar_explain::escape::word;
 
-use crate::objects::{Finding, manual, remedy};
+use crate::objects::{DoctorFinding, manual, remedy};
 
 const PAGE: &str = "production#11-the-alerts-are-installed";
 
@@ -99,10 +99,10 @@ impl Part {
 }
 
 /// Returns a finding, none, or why that is unknown.
-pub(super) fn check(Monitoring { rules, monitors }: &Monitoring) -> Result<Option<Finding>, String> {
+pub(super) fn check(Monitoring { rules, monitors }: &Monitoring) -> Result<Option<DoctorFinding>, String> {
     if rules.objects.is_empty() {
         let fix = "Install the alerts. If Prometheus reads them from a file, pass --skip alerts.";
-        return Ok(Some(Finding {
+        return Ok(Some(DoctorFinding {
             message: "no PrometheusRule has the alerts of the controller, so failures raise no alert"
                 .to_owned(),
             objects: Vec::new(),
@@ -137,7 +137,7 @@ pub(super) fn check(Monitoring { rules, monitors }: &Monitoring) -> Result<Optio
             PAGE,
         ),
     };
-    Ok(Some(Finding {
+    Ok(Some(DoctorFinding {
         message: format!("no Prometheus selects the {kinds} of the controller, so its alerts do not work"),
         objects: unloaded.iter().map(|(part, it)| format!("{} {}", part.kind, it.name)).collect(),
         advice,

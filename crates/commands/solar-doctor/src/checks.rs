@@ -18,7 +18,7 @@ use solar_explain::phase::Phase;
 use solar_explain::{Gap, NO_FLUX, Snapshot};
 
 use super::alerts::{self, Monitoring};
-use crate::objects::{self, Finding, Scope, about, manual, remedy};
+use crate::objects::{self, DoctorFinding, Scope, about, manual, remedy};
 
 const MIB: u64 = 1 << 20;
 const ALL: Scope<'static> = &|_, _| true;
@@ -78,18 +78,18 @@ pub enum Check {
 
 /// The result of one check.
 #[derive(Debug)]
-pub enum Verdict {
+pub enum CheckStatus {
     /// It has found nothing.
     Passed,
     /// It has found a problem.
-    Found(Finding),
+    Found(DoctorFinding),
     /// The user may not read what it needs.
     Unknown(String),
 }
 
 impl Check {
     /// Runs the check.
-    pub fn run(self, facts: &Facts) -> Verdict {
+    pub fn run(self, facts: &Facts) -> CheckStatus {
         let cache = &facts.snapshot.cache;
         let found = match self {
             Self::Controller => controller(facts),
@@ -108,9 +108,9 @@ impl Check {
             Self::Providers => providers(facts),
         };
         match found {
-            Ok(None) => Verdict::Passed,
-            Ok(Some(finding)) => Verdict::Found(finding),
-            Err(why) => Verdict::Unknown(why),
+            Ok(None) => CheckStatus::Passed,
+            Ok(Some(finding)) => CheckStatus::Found(finding),
+            Err(why) => CheckStatus::Unknown(why),
         }
     }
 }
@@ -140,12 +140,12 @@ pub fn sentences(
         | Check::Reports
         | Check::Alerts => None,
     };
-    let sentence = |it: Finding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
+    let sentence = |it: DoctorFinding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
     Check::value_variants().iter().filter_map(find).map(sentence).collect()
 }
 
 /// A finding, none, or why that is unknown.
-type Found = Result<Option<Finding>, String>;
+type Found = Result<Option<DoctorFinding>, String>;
 
 impl Facts {
     /// Fails unless all of `kinds` were listed.
@@ -200,7 +200,7 @@ fn controller(facts: &Facts) -> Found {
                 "Install the controller in this cluster. If it runs elsewhere, pass --skip controller,memory.",
                 "install",
             );
-            return Ok(Some(Finding {
+            return Ok(Some(DoctorFinding {
                 message: "the cluster has no Deployment of the controller".to_owned(),
                 objects: Vec::new(),
                 advice,
@@ -209,7 +209,7 @@ fn controller(facts: &Facts) -> Found {
         Ok(_) => "no Pod of the controller is available".to_owned(),
         Err(why) => return Err(why.clone()),
     };
-    Ok(Some(Finding { message, objects: Vec::new(), advice: advice::process() }))
+    Ok(Some(DoctorFinding { message, objects: Vec::new(), advice: advice::process() }))
 }
 
 fn crds(facts: &Facts) -> Found {
@@ -218,7 +218,7 @@ fn crds(facts: &Facts) -> Found {
     let is_undefined = facts.snapshot.listing("Target") == Some(&Err(Gap::Undefined));
     let message = "CRDs are missing or outdated, so the API server drops or refuses their fields".to_owned();
     if is_undefined || !objects.is_empty() {
-        return Ok(Some(Finding { message, objects, advice: advice::crds() }));
+        return Ok(Some(DoctorFinding { message, objects, advice: advice::crds() }));
     }
     facts.reads_crds.clone().map(|()| None)
 }
@@ -247,7 +247,7 @@ fn memory(facts: &Facts) -> Found {
             "kubectl set resources deployment/{name} -n {namespace} -c {} --limits memory={limit}",
             word(&it.container)
         );
-        Finding {
+        DoctorFinding {
             message: format!(
                 "the memory limit of the controller is too low for this fleet, which needs {limit}"
             ),
@@ -311,7 +311,7 @@ fn reports(facts: &Facts) -> Found {
     let (snapshot, cache) = (&facts.snapshot, &facts.snapshot.cache);
     facts.need(&["Target", "TargetReport"])?;
     if cache.targets.is_empty() && snapshot.namespace.is_none() {
-        return Ok(Some(Finding {
+        return Ok(Some(DoctorFinding {
             message: "there is no Target, so nothing is delivered".to_owned(),
             objects: Vec::new(),
             advice: manual(

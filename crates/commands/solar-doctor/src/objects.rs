@@ -17,7 +17,7 @@ const NAMED: usize = 5;
 
 /// What a check has found.
 #[derive(Debug, Serialize)]
-pub struct Finding {
+pub struct DoctorFinding {
     /// What is wrong.
     pub message: String,
     /// The objects that it concerns. The command of the advice is for the first.
@@ -26,7 +26,7 @@ pub struct Finding {
     pub advice: Advice,
 }
 
-impl Finding {
+impl DoctorFinding {
     /// Returns the first of its objects, and how many more there are.
     pub fn named(&self) -> String {
         listed(&self.objects, NAMED)
@@ -49,9 +49,9 @@ pub fn about<'a>(
     noun: &str,
     message: &str,
     advice: impl FnOnce(&ObjectName) -> Advice,
-) -> Option<Finding> {
+) -> Option<DoctorFinding> {
     let objects: Vec<_> = objects.into_iter().collect();
-    Some(Finding {
+    Some(DoctorFinding {
         advice: advice(objects.first()?),
         message: format!("{} {message}", counted(objects.len(), noun)),
         objects: objects.iter().map(ToString::to_string).collect(),
@@ -62,7 +62,7 @@ pub fn about<'a>(
 pub type Scope<'a> = &'a dyn Fn(&str, &ObjectName) -> bool;
 
 /// Reports the Releases in `without`, which lack `spec.defaults`.
-pub fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) -> Option<Finding> {
+pub fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) -> Option<DoctorFinding> {
     let releases = without.iter().filter(|it| scope("Release", it));
     let message = "without `defaults: Safe`, so a wrong label can uninstall the workload everywhere";
     about(releases, "Release", message, |first| {
@@ -85,7 +85,7 @@ pub fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) -> Opti
 }
 
 /// Finds Releases with several Targets and no stages.
-pub fn stages(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+pub fn stages(cache: &Cache, scope: Scope<'_>) -> Option<DoctorFinding> {
     let releases = cache.releases.iter().filter(|release| {
         let (name, has_stages) =
             (&release.meta.name, release.rollout.as_ref().is_some_and(|it| !it.lacks_stages()));
@@ -104,7 +104,7 @@ pub fn stages(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
 }
 
 /// Finds Releases with several Targets that are all in one stage. Earlier stages without a Target protect nothing.
-pub fn canaries(cache: &Cache) -> Option<Finding> {
+pub fn canaries(cache: &Cache) -> Option<DoctorFinding> {
     let releases = cache.releases.iter().filter(|release| {
         let Some(Ok(stages)) = release.rollout.as_ref().map(|it| &it.stages) else { return false };
         let bindings = cache.release_bindings.by(&IndexKey::Release(release.meta.name.clone()));
@@ -123,7 +123,7 @@ pub fn canaries(cache: &Cache) -> Option<Finding> {
 }
 
 /// Finds ReferenceGrants that let a team bind to Targets without limits.
-pub fn limits(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+pub fn limits(cache: &Cache, scope: Scope<'_>) -> Option<DoctorFinding> {
     let grants = cache.grants.iter().filter(|grant| {
         grant.limits.is_none()
             && grant.from.iter().any(|from| grant.allows("ReleaseBinding", &from.namespace, "Target"))
@@ -139,7 +139,7 @@ pub fn limits(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
 }
 
 /// Finds render registries without a signing key.
-pub fn signing(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+pub fn signing(cache: &Cache, scope: Scope<'_>) -> Option<DoctorFinding> {
     let unsigned = cache.registries.iter().filter(|registry| {
         let name = &registry.meta.name;
         registry.signing.is_none()
@@ -156,7 +156,7 @@ pub fn signing(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
 }
 
 /// Finds Registries with both a cloud provider and a pull Secret.
-pub fn providers(cache: &Cache, scope: Scope<'_>) -> Option<Finding> {
+pub fn providers(cache: &Cache, scope: Scope<'_>) -> Option<DoctorFinding> {
     let both = cache.registries.iter().filter(|registry| {
         let pull = registry.pull.as_ref().filter(|it| it.secret.is_some());
         pull.and_then(|it| it.options.as_ref()?.provider.as_ref()).is_some()

@@ -22,7 +22,7 @@ use super::revisions::Contents;
 use super::{checks, question};
 
 /// What a request for an action leads to.
-pub(super) enum Outcome {
+pub(super) enum ActionResponse {
     Shown(Page),
     Done,
 }
@@ -99,12 +99,18 @@ fn back(release: &ObjectName) -> Markup {
     html! { a href=(parts::href("releases", release)) { "Back to the Release" } }
 }
 
-fn notice(release: &ObjectName, status: StatusCode, phase: Phase, title: &str, why: Markup) -> Outcome {
+fn notice(
+    release: &ObjectName,
+    status: StatusCode,
+    phase: Phase,
+    title: &str,
+    why: Markup,
+) -> ActionResponse {
     let body = html! { (parts::headline(phase, title, why)) p { (back(release)) } };
-    Outcome::Shown(Page { status, is_live: false, ..Page::new(title, body) })
+    ActionResponse::Shown(Page { status, is_live: false, ..Page::new(title, body) })
 }
 
-pub(super) fn refused(release: &ObjectName, status: StatusCode, why: &str, now: Timestamp) -> Outcome {
+pub(super) fn refused(release: &ObjectName, status: StatusCode, why: &str, now: Timestamp) -> ActionResponse {
     notice(release, status, Phase::Failed, "Nothing was changed", parts::prose(why, now))
 }
 
@@ -114,9 +120,9 @@ pub(super) fn answered(
     answer: Result<(), Problem>,
     refusal: impl Fn(&Problem) -> String,
     now: Timestamp,
-) -> Outcome {
+) -> ActionResponse {
     match answer {
-        Ok(()) => Outcome::Done,
+        Ok(()) => ActionResponse::Done,
         Err(problem @ Problem::Forbidden(_)) => {
             refused(release, StatusCode::FORBIDDEN, &refusal(&problem), now)
         }
@@ -154,7 +160,7 @@ pub(super) fn question(
 }
 
 /// Asks why `revision` is urgent. The answer leads to the question about the order.
-fn ask_for_reason(release: &ObjectName, revision: &str) -> Outcome {
+fn ask_for_reason(release: &ObjectName, revision: &str) -> ActionResponse {
     let title = "Why is it urgent?";
     let below = html! { "Release " (parts::text(&release.to_string())) ", revision " code { (parts::text(revision)) } };
     let body = html! {
@@ -168,7 +174,7 @@ fn ask_for_reason(release: &ObjectName, revision: &str) -> Outcome {
             }
         }
     };
-    Outcome::Shown(Page { is_live: false, ..Page::new(title, body) })
+    ActionResponse::Shown(Page { is_live: false, ..Page::new(title, body) })
 }
 
 /// Answers a request for the action `verb` on the Release `name`. All requests to the API server are the reader's own.
@@ -179,7 +185,7 @@ pub(super) async fn handle(
     verb: &str,
     head: &Parts,
     now: Timestamp,
-) -> Outcome {
+) -> ActionResponse {
     let refused = |status, why: &str| refused(name, status, why, now);
     if !reader.source.snapshot().has(&Object::new("Release", name)) {
         return refused(StatusCode::NOT_FOUND, "The Release does not exist, or you may not see it.");
@@ -233,7 +239,7 @@ pub(super) async fn handle(
     let title = format!("{}?", label(&order));
     let asked = question(name, revision, &label(&order), &edit.effect, &filter.link("was", standing), now);
     let body = html! { (asked) (evidence) (changes) };
-    Outcome::Shown(Page { is_live: false, ..Page::new(title, body) })
+    ActionResponse::Shown(Page { is_live: false, ..Page::new(title, body) })
 }
 
 #[cfg(test)]

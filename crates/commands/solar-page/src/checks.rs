@@ -14,7 +14,7 @@ use solar_explain::phase::Phase;
 use solar_fleet::{Authors, Source};
 use solar_rollout::check;
 
-use super::action::{self, Outcome};
+use super::action::{self, ActionResponse};
 use super::filter::Filter;
 use super::parts::{self, Page, badge, text};
 use super::question;
@@ -119,7 +119,7 @@ pub(super) async fn handle(
     result: CheckResult,
     head: &Parts,
     now: Timestamp,
-) -> Outcome {
+) -> ActionResponse {
     let filter = Filter::of(&head.uri);
     let [revision, stage, namespace, check, scope] = ["revision", "stage", "in", "check", "scope"]
         .map(|key| filter.get(key).unwrap_or_default().to_owned());
@@ -147,5 +147,5 @@ pub(super) async fn handle(
     let asked =
         action::question(name, &check.revision, &label, &effect, &filter.link("check", &check.name), now);
     let body = html! { (asked) (evidence) (checks) (changes) };
-    Outcome::Shown(Page { is_live: false, ..Page::new(format!("{label}?"), body) })
+    ActionResponse::Shown(Page { is_live: false, ..Page::new(format!("{label}?"), body) })
 }

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_core::reporting::wording::{counted, grouped};
-use solar_explain::triage::Finding;
+use solar_explain::triage::FleetFinding;
 use solar_terminal::program::as_typed;
 
 use super::parts::{self, slug, text};
@@ -13,7 +13,7 @@ const OPEN: usize = 2;
 const FOLDED: usize = 20;
 
 /// `findings` are in their order.
-pub(super) fn list(findings: &[Finding], now: Timestamp) -> Markup {
+pub(super) fn list(findings: &[FleetFinding], now: Timestamp) -> Markup {
     html! { @for group in findings.chunk_by(|one, other| one.severity == other.severity) { div.group {
         h2 { (group[0].severity.heading()) }
         @for finding in group.iter().take(OPEN) { (card(finding, now)) }
@@ -27,8 +27,8 @@ pub(super) fn list(findings: &[Finding], now: Timestamp) -> Markup {
     } } }
 }
 
-fn card(finding: &Finding, now: Timestamp) -> Markup {
-    let Finding { subject, message, targets, object, advice, .. } = finding;
+fn card(finding: &FleetFinding, now: Timestamp) -> Markup {
+    let FleetFinding { subject, message, targets, object, advice, .. } = finding;
     let own = object.as_ref().filter(|it| it.to_string() == *subject);
     html! {
         section class=(slug(finding.severity.phase())) {

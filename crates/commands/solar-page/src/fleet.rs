@@ -12,7 +12,7 @@ use solar_core::store::table::IndexKey;
 use solar_explain::fleet::{Counts, HELD, State};
 use solar_explain::phase::Phase;
 use solar_explain::releases::{self, Elsewhere};
-use solar_explain::triage::{self, Finding, Severity};
+use solar_explain::triage::{self, FleetFinding, Severity};
 use solar_explain::{Object, Snapshot};
 
 use super::filter::Filter;
@@ -72,7 +72,7 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
     let rollouts: Vec<_> = rollouts.collect();
     let is_told = |release: &ObjectName| {
         let object = Object::new("Release", release);
-        let of_rollout = |it: &&Finding| [Severity::Stuck, Severity::Waiting].contains(&it.severity);
+        let of_rollout = |it: &&FleetFinding| [Severity::Stuck, Severity::Waiting].contains(&it.severity);
         found.iter().filter(of_rollout).any(|it| it.object.as_ref() == Some(&object))
     };
     let below = html! {
@@ -109,7 +109,7 @@ fn findings_of(
     filter: &Filter,
     rows: &[Row<'_>],
     now: Timestamp,
-) -> Vec<Finding> {
+) -> Vec<FleetFinding> {
     let explained: Vec<_> =
         triage::to_explain(snapshot, now).filter_map(|name| memo.explain(snapshot, name)).collect();
     let mut found = triage::findings(snapshot, &explained, false, now);
@@ -140,7 +140,7 @@ fn out_of_sight(releases: &[Elsewhere]) -> Markup {
 }
 
 /// Returns `counts` for the headline, in which a Target that is about to lose a workload needs attention like a failed one.
-fn with_losses(mut counts: Counts, rows: &[Row<'_>], found: &[Finding]) -> Counts {
+fn with_losses(mut counts: Counts, rows: &[Row<'_>], found: &[FleetFinding]) -> Counts {
     let losing: BTreeSet<_> =
         found.iter().filter(|it| it.severity == Severity::Loss).flat_map(|it| &it.targets).collect();
     for (_, state) in rows.iter().filter(|(name, state)| !state.phase.is_broken() && losing.contains(name)) {

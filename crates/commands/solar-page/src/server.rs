@@ -14,7 +14,7 @@ use solar_cluster::access::{bearer_token, describe, names_this_machine};
 use solar_fleet::{Problem, Source};
 use tokio::net::TcpListener;
 
-use super::action::{self, Outcome};
+use super::action::{self, ActionResponse};
 use super::filter::Filter;
 use super::pages::{Pages, Route};
 use super::parts::{self, Page};
@@ -150,8 +150,8 @@ impl Site {
                 if reader.grade != Grade::SeesNoValues =>
             {
                 match action::handle(&reader, self.pages.contents(), name, verb, head, now).await {
-                    Outcome::Shown(page) => html(&page),
-                    Outcome::Done => with(
+                    ActionResponse::Shown(page) => html(&page),
+                    ActionResponse::Done => with(
                         header::LOCATION,
                         &parts::href("releases", name),
                         text(StatusCode::SEE_OTHER, "done"),

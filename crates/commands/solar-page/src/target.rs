@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use solar_api::conditions::installed;
 use solar_core::naming::object::ObjectName;
 use solar_explain::phase::Phase;
-use solar_explain::{Finding, Node, Object, Snapshot, Tree};
+use solar_explain::{Node, Object, ObjectFinding, Snapshot, Tree};
 use solar_terminal::age;
 
 use super::filter::Filter;
@@ -13,7 +13,7 @@ use super::grid::{Grid, Row};
 use super::parts::{self, Page, badge, text};
 
 /// Returns how a finding looks. A notice must not look like a success.
-fn phase(finding: &Finding) -> Phase {
+fn phase(finding: &ObjectFinding) -> Phase {
     finding.phase.min(Phase::Idle)
 }
 
@@ -102,7 +102,7 @@ impl Picture<'_> {
         let shown =
             text(&if name.namespace == self.target.namespace { node.name.clone() } else { name.to_string() });
         // `Installed` of a Release is about all its Targets.
-        let is_about_others = |it: &&Finding| node.kind == "Release" && it.type_ == installed::TYPE;
+        let is_about_others = |it: &&ObjectFinding| node.kind == "Release" && it.type_ == installed::TYPE;
         let finding = node.worst().filter(|it| !is_about_others(it));
         html! {
             div class={ "node " (parts::slug(finding.map_or(Phase::Ready, phase))) @if node.is_cause { " cause" } } {

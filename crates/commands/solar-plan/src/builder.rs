@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use solar_build::{Access, Commit, Options, Outcome, Sources};
+use solar_build::{Access, BuildResult, Commit, Options, Sources};
 use solar_terminal::progress::Progress;
 use tokio_util::sync::CancellationToken;
 
@@ -41,7 +41,7 @@ impl Builder<'_> {
         sources: &Sources,
         Place { root, commit, namespace, output, may_be_empty }: Place<'_>,
         cancel: &CancellationToken,
-    ) -> Outcome {
+    ) -> BuildResult {
         let line = OnceLock::new();
         let progress =
             |done: usize, all| line.get_or_init(|| Progress::counting("Building", all)).count(done);

@@ -12,7 +12,7 @@ use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Difference, Settings, differences};
 
 use super::workloads::Workload;
-use super::world::{Outcome, TargetOutcome};
+use super::world::{Installations, TargetOutcome};
 
 /// What happens to a workload, in the order in which it is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -83,7 +83,7 @@ impl Change {
 }
 
 /// Returns what changes from `before` to `after`.
-pub(super) fn between(before: &Outcome, after: &Outcome) -> Groups {
+pub(super) fn between(before: &Installations, after: &Installations) -> Groups {
     let mut groups = Groups::new();
     let mut comparison = Comparison { before, after, diffs: BTreeMap::new(), stages: BTreeMap::new() };
     for (name, new) in &after.targets {
@@ -102,7 +102,7 @@ pub(super) fn between(before: &Outcome, after: &Outcome) -> Groups {
 }
 
 /// Marks the removals that exceed `maxUninstalls`.
-fn with_limits(groups: Groups, before: &Outcome, after: &Outcome) -> Groups {
+fn with_limits(groups: Groups, before: &Installations, after: &Installations) -> Groups {
     let mut losing: BTreeMap<String, usize> = BTreeMap::new();
     for (change, targets) in groups.iter().filter(|(change, _)| change.action == Action::Uninstall) {
         *losing.entry(change.release.clone()).or_default() += targets.len();
@@ -121,8 +121,8 @@ fn with_limits(groups: Groups, before: &Outcome, after: &Outcome) -> Groups {
 }
 
 struct Comparison<'a> {
-    before: &'a Outcome,
-    after: &'a Outcome,
+    before: &'a Installations,
+    after: &'a Installations,
     /// The differences between shared settings, by their addresses.
     diffs: BTreeMap<(Option<*const Settings>, *const Settings), Vec<Difference>>,
     /// The stages of each Release afterwards.

@@ -7,7 +7,7 @@ use solar_core::naming::object::ObjectName;
 use solar_core::store::cache::Cache;
 use solar_review::text::named;
 
-use crate::world::{Outcome, TargetOutcome};
+use crate::world::{Installations, TargetOutcome};
 
 /// A unique name says that one is meant to replace the other, and so does a priority within one namespace.
 fn is_intended(one: &ReleaseSpec, other: &ReleaseSpec) -> bool {
@@ -20,7 +20,7 @@ fn accepts(target: &TargetOutcome, release: &ObjectName) -> bool {
 }
 
 /// Returns a warning for each Release that another one begins to displace. `cache` belongs to `after`.
-pub(super) fn warnings(cache: &Cache, before: &Outcome, after: &Outcome) -> Vec<String> {
+pub(super) fn warnings(cache: &Cache, before: &Installations, after: &Installations) -> Vec<String> {
     let default_name = |name: &ObjectName| {
         let release = cache.releases.get(name)?;
         Some(release.content.default_name(cache.component_versions.get(release.version()?)?))

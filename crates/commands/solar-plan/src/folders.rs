@@ -7,7 +7,7 @@ use std::path::Path;
 use kube::{Client, ResourceExt as _};
 use solar_api::Release;
 use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION};
-use solar_build::{NO_PREFIX, Object, Outcome, Sources};
+use solar_build::{BuildResult, NO_PREFIX, Object, Sources};
 use solar_core::access::hostname::Hostname;
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
@@ -81,7 +81,7 @@ pub(super) async fn build(
 /// # Errors
 /// Those of the build, and one for each Release whose workload a new name would uninstall.
 pub async fn prepare_built(
-    outcome: Outcome,
+    outcome: BuildResult,
     push: Option<&Hostname>,
     client: &Client,
     namespace: &str,

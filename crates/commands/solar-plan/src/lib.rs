@@ -33,7 +33,7 @@ pub use self::folders::{Prepared, prepare_built};
 pub use self::offline::against_files;
 use self::report::Report;
 pub use self::report::{NO_DELETIONS, failed_on, failure_as_markdown};
-pub use self::request::{Finding, Format, Rendering, Request};
+pub use self::request::{FailOn, Format, Rendering, Request};
 use self::world::{Mistake, World};
 
 /// The result of `plan`.
@@ -44,7 +44,7 @@ pub struct Plan {
     /// Whether anything would change, or may.
     pub has_changes: bool,
     /// The findings that `--fail-on` names, and that the plan has.
-    pub failed_on: Vec<Finding>,
+    pub failed_on: Vec<FailOn>,
     /// What may be a mistake.
     pub warnings: Vec<String>,
     /// What `doctor` would say about the changed objects, and which Targets go first.

@@ -9,7 +9,7 @@ use solar_terminal::markdown::{self, Block};
 use solar_terminal::{Color, Terminal};
 
 use super::changes::{Action, Change, Groups};
-use super::{Finding, Format, Plan, Request, print, render};
+use super::{FailOn, Format, Plan, Request, print, render};
 
 /// The note for each plan against a cluster.
 pub const NO_DELETIONS: &str =
@@ -27,7 +27,7 @@ pub(super) struct Report {
     /// Why workloads may change in a way that the plan does not show.
     pub doubts: Vec<String>,
     /// The findings that only a warning or a doubt points to.
-    pub likely: Vec<Finding>,
+    pub likely: Vec<FailOn>,
 }
 
 /// Returns the comment for a plan that could not be made.
@@ -37,18 +37,18 @@ pub fn failure_as_markdown(message: &str) -> String {
 }
 
 /// Says why the exit code is 1.
-pub fn failed_on(findings: &[Finding]) -> String {
+pub fn failed_on(findings: &[FailOn]) -> String {
     let names: Vec<_> =
         findings.iter().filter_map(|it| Some(it.to_possible_value()?.get_name().to_owned())).collect();
     format!("This plan fails because of --fail-on {}.", names.join(","))
 }
 
 /// Returns the finding that a change is, beyond being a change.
-fn finding_of(change: &Change) -> Option<Finding> {
+fn finding_of(change: &Change) -> Option<FailOn> {
     match change.action {
-        Action::Uninstall => Some(Finding::Uninstall),
-        Action::Blocked if !change.is_suspended => Some(Finding::Hold),
-        Action::Upgrade if change.bypasses_stages => Some(Finding::Bypass),
+        Action::Uninstall => Some(FailOn::Uninstall),
+        Action::Blocked if !change.is_suspended => Some(FailOn::Hold),
+        Action::Upgrade if change.bypasses_stages => Some(FailOn::Bypass),
         Action::Upgrade | Action::Install | Action::Keep | Action::Blocked | Action::Unblocked => None,
     }
 }
@@ -62,16 +62,16 @@ impl Report {
             self.groups = beside_objects(std::mem::take(&mut self.groups), review);
         }
         let has_changes = !(self.groups.is_empty() && self.doubts.is_empty());
-        let is_found = |finding: &&Finding| match finding {
-            Finding::Change => has_changes,
-            Finding::Uninstall | Finding::Hold | Finding::Bypass => {
+        let is_found = |finding: &&FailOn| match finding {
+            FailOn::Change => has_changes,
+            FailOn::Uninstall | FailOn::Hold | FailOn::Bypass => {
                 self.likely.contains(finding)
                     || self.groups.keys().any(|it| finding_of(it) == Some(**finding))
             }
-            Finding::Doubt => !self.doubts.is_empty(),
-            Finding::Danger => self.review.as_ref().is_some_and(Review::may_be_dangerous),
-            Finding::Canary => self.review.as_ref().is_some_and(Review::may_have_idle_canary),
-            Finding::Error => false,
+            FailOn::Doubt => !self.doubts.is_empty(),
+            FailOn::Danger => self.review.as_ref().is_some_and(Review::may_be_dangerous),
+            FailOn::Canary => self.review.as_ref().is_some_and(Review::may_have_idle_canary),
+            FailOn::Error => false,
         };
         let failed_on: Vec<_> = request.fail_on.iter().filter(is_found).copied().collect();
         let faults: Vec<_> =

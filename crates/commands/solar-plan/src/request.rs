@@ -29,7 +29,7 @@ pub struct Request<'a> {
     /// The format of the plan's text.
     pub output: Format,
     /// The findings that fail the plan.
-    pub fail_on: &'a [Finding],
+    pub fail_on: &'a [FailOn],
     /// Where the charts of folders will be pushed. By default it is the prefix that existing Releases use.
     pub push: Option<&'a Hostname>,
     /// How to render workloads, if their objects are compared.
@@ -75,7 +75,7 @@ pub enum Format {
 
 /// What a pipeline may want to stop at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
-pub enum Finding {
+pub enum FailOn {
     /// Any workload changes, or may change
     Change,
     /// A workload is uninstalled

@@ -7,13 +7,13 @@ use solar_core::rollout::{self, Stages};
 use solar_core::store::cache::Cache;
 use solar_review::text::named;
 
-use super::Finding;
+use super::FailOn;
 use super::changes::Action;
 use super::report::Report;
-use super::world::Outcome;
+use super::world::Installations;
 
 /// Adds its notes and warnings to a `report` that has its groups.
-pub(super) fn describe(cache: &Cache, before: &Outcome, after: &Outcome, report: &mut Report) {
+pub(super) fn describe(cache: &Cache, before: &Installations, after: &Installations, report: &mut Report) {
     let mut environments = BTreeMap::<_, Vec<String>>::new();
     for (name, open) in &after.revisions {
         let Some(earlier) = before.revisions.get(name).filter(|it| it.id() != open.id()) else { continue };
@@ -27,7 +27,7 @@ pub(super) fn describe(cache: &Cache, before: &Outcome, after: &Outcome, report:
         let remnant = state.and_then(|state| rollout::remnant(cache, state, open));
         report.warnings.extend(remnant.map(|it| format!("Release {name} {it}")));
         if state.is_some_and(|state| rollout::has_withdrawn_chart(cache, state, open)) {
-            report.likely.push(Finding::Hold);
+            report.likely.push(FailOn::Hold);
             continue;
         }
 
@@ -44,7 +44,7 @@ pub(super) fn describe(cache: &Cache, before: &Outcome, after: &Outcome, report:
         }
     }
     for (workload, releases) in environments.into_iter().filter(|(_, it)| it.len() > 1) {
-        report.likely.push(Finding::Bypass);
+        report.likely.push(FailOn::Bypass);
         report.warnings.push(format!(
             "the Releases {} all upgrade {workload} at once, so none tries the change for the others: change one in each commit",
             named(&releases)
@@ -52,6 +52,6 @@ pub(super) fn describe(cache: &Cache, before: &Outcome, after: &Outcome, report:
     }
 }
 
-fn stages(outcome: &Outcome, release: &ObjectName) -> Option<Stages> {
+fn stages(outcome: &Installations, release: &ObjectName) -> Option<Stages> {
     Stages::parse(outcome.releases.get(release)?.spec.rollout.as_ref()?).ok()
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::claims::is_without_namespace;
 use crate::objects::{Key, RANDOM};
-use crate::summary::{Finding, Part};
+use crate::summary::{JobResult, Part};
 use crate::{ObjectChange, Setup};
 
 /// The groups with a dot that are built into Kubernetes, and whose objects many charts have.
@@ -27,7 +27,7 @@ impl<'a> Gains<'a> {
     pub fn of(parts: &'a [Part<'_>]) -> Self {
         let mut gains = Vec::new();
         for part in parts {
-            let Finding::Compared(comparison) = &part.finding else { continue };
+            let JobResult::Compared(comparison) = &part.finding else { continue };
             let sides = part.jobs.iter().filter_map(|job| job.new.as_ref());
             let setups: BTreeMap<_, _> = sides.map(|it| (Arc::as_ptr(&it.setup), &*it.setup)).collect();
             for object in comparison.objects.iter().filter(|it| it.is_new_claim()) {

@@ -17,7 +17,7 @@ use crate::objects::{Key, Objects, Role, random_paths};
 use crate::program::Failure;
 use crate::render::{Occasion, Rendering};
 use crate::shared::{self, Rendered};
-use crate::summary::{self, Comparison, Finding, Part};
+use crate::summary::{self, Comparison, JobResult, Part};
 use crate::{
     Address, Chart, Charts, Job, NoChart, Review, Setup, Side, difference, job, neighbours, render, sample,
     secrets, upgrade,
@@ -127,13 +127,13 @@ fn may_lack_values(message: &str, values_from: &[ValuesReference]) -> bool {
 }
 
 /// Returns the finding for a job with a `gap` on the old or the new side.
-fn finding(gap: &Gap, is_new: bool) -> Finding {
+fn finding(gap: &Gap, is_new: bool) -> JobResult {
     match gap {
-        Gap::Broken(why) => Finding::Error(why.clone()),
-        Gap::Faulty(why) if is_new => Finding::Error(why.clone()),
-        Gap::Unknown(why) if is_new => Finding::Unknown(why.clone()),
+        Gap::Broken(why) => JobResult::Error(why.clone()),
+        Gap::Faulty(why) if is_new => JobResult::Error(why.clone()),
+        Gap::Unknown(why) if is_new => JobResult::Unknown(why.clone()),
         // The change may be the correction.
-        Gap::Faulty(why) | Gap::Unknown(why) => Finding::Unknown(format!("for the earlier state, {why}")),
+        Gap::Faulty(why) | Gap::Unknown(why) => JobResult::Unknown(format!("for the earlier state, {why}")),
     }
 }
 
@@ -219,7 +219,7 @@ impl Reviewer<'_> {
             let finding = if known.iter().all(|it| it.finding.is_like(&known[0].finding)) {
                 known[0].finding.clone()
             } else {
-                Finding::Unknown(format!(
+                JobResult::Unknown(format!(
                     "they have values of their own, and the {} that were rendered differ from each other: raise --sample",
                     known.len()
                 ))
@@ -235,7 +235,7 @@ impl Reviewer<'_> {
         job: &Job,
         old: Option<&Result<Rendering, Gap>>,
         new: Option<&Result<Rendering, Gap>>,
-    ) -> Finding {
+    ) -> JobResult {
         let (old, new) = match (old.map(Result::as_ref).transpose(), new.map(Result::as_ref).transpose()) {
             (Ok(old), Ok(new)) => (old, new),
             (_, Err(gap)) => return finding(gap, true),
@@ -278,7 +278,7 @@ impl Reviewer<'_> {
         let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);
         let left_behind = settings.filter(|it| gains_kept && !it.helm.take_ownership).map(|_| LEFT_BEHIND);
         let of_chart = chart_after.iter().flat_map(|it| it.unseen.iter().copied());
-        Finding::Compared(Comparison {
+        JobResult::Compared(Comparison {
             charts: [chart_before, chart_after].map(|it| Some(it?.title.clone())),
             objects,
             faults,
@@ -342,7 +342,7 @@ mod tests {
             (Gap::Broken(why()), true, true),
             (Gap::Unknown(why()), false, false),
         ] {
-            let is_error = [false, true].map(|is_new| matches!(finding(&gap, is_new), Finding::Error(_)));
+            let is_error = [false, true].map(|is_new| matches!(finding(&gap, is_new), JobResult::Error(_)));
             assert_eq!(is_error, [of_old, of_new], "{gap:?}");
         }
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::claims::{self, Claims};
 use crate::neighbours::Neighbour;
 use crate::objects::Role;
-use crate::summary::{Finding, Part};
+use crate::summary::{JobResult, Part};
 use crate::text::named;
 use crate::{Job, ObjectChange, Resident, Setup, Side, Stay};
 
@@ -228,7 +228,7 @@ impl Shared {
 pub(crate) fn compare(parts: &mut [Part<'_>], neighbours: &[Neighbour<'_>], rendered: &Rendered) -> Shared {
     let mut shared = Shared::default();
     for neighbour in neighbours {
-        if let Finding::Compared(comparison) = &mut parts[neighbour.part].finding {
+        if let JobResult::Compared(comparison) = &mut parts[neighbour.part].finding {
             let mut objects: Vec<_> = comparison.objects.iter_mut().filter(|it| it.is_new_claim()).collect();
             shared.compare(&mut objects, neighbour, rendered);
         }

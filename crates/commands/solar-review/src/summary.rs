@@ -22,7 +22,7 @@ pub(crate) struct Comparison {
 
 /// What is known about a job.
 #[derive(Clone, Debug)]
-pub(crate) enum Finding {
+pub(crate) enum JobResult {
     Compared(Comparison),
     /// It would fail on a cluster, or this run has failed.
     Error(String),
@@ -30,7 +30,7 @@ pub(crate) enum Finding {
     Unknown(String),
 }
 
-impl Finding {
+impl JobResult {
     pub fn creates_objects(&self) -> bool {
         matches!(self, Self::Compared(it) if it.objects.iter().any(ObjectChange::is_new_claim))
     }
@@ -56,7 +56,7 @@ pub(crate) struct Part<'a> {
     pub jobs: Vec<&'a Job>,
     /// For how many of them Helm has got their very input.
     pub rendered: usize,
-    pub finding: Finding,
+    pub finding: JobResult,
 }
 
 /// How many Targets of a group get the change in one stage.
@@ -126,9 +126,9 @@ impl Group {
             ..Self::default()
         };
         match finding {
-            Finding::Error(why) => Self { error: Some(why), ..group },
-            Finding::Unknown(why) => Self { doubt: Some(why), ..group },
-            Finding::Compared(Comparison {
+            JobResult::Error(why) => Self { error: Some(why), ..group },
+            JobResult::Unknown(why) => Self { doubt: Some(why), ..group },
+            JobResult::Compared(Comparison {
                 charts: [chart_before, chart_after],
                 objects,
                 faults,
@@ -183,7 +183,7 @@ pub(crate) fn join(parts: Vec<Part<'_>>) -> Vec<Part<'_>> {
         };
         alike.jobs.extend(part.jobs);
         alike.rendered += part.rendered;
-        if let (Finding::Compared(own), Finding::Compared(other)) = (&mut alike.finding, part.finding) {
+        if let (JobResult::Compared(own), JobResult::Compared(other)) = (&mut alike.finding, part.finding) {
             own.faults.warnings.extend(other.faults.warnings);
             own.faults.doubts.extend(other.faults.doubts);
             own.random.extend(other.random);

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use crate::actors::{Actors, Address, Application, Kind, Queued, Remains};
-use crate::bookkeeping::Standing;
+use crate::bookkeeping::ActorStatus;
 use crate::gauge::StateGauge;
 use crate::history::{PastReconcile, SUCCESS};
 use crate::inbox::{Received, ReconcileReason, Snapshot};
@@ -207,7 +207,7 @@ type Ended<R> = Result<(Context<R>, Result<Action, <R as Reconciler>::Error>), D
 struct Start {
     reason: ReconcileReason,
     at: Instant,
-    bookkeeping: Standing,
+    bookkeeping: ActorStatus,
 }
 
 struct ObjectActor<R: Reconciler> {
@@ -437,7 +437,7 @@ impl<R: Reconciler> ObjectActor<R> {
             self.place = Some(Place { held: place, until: Instant::now(), writes: 0, lulls: 0 });
         }
         let bookkeeping = self.actors.bookkeeping().standing(&self.key);
-        if bookkeeping == Standing::HasTurn {
+        if bookkeeping == ActorStatus::HasTurn {
             self.company = Company::Alone;
         }
         let is_first = !std::mem::replace(&mut self.has_reconciled, true);
@@ -462,7 +462,7 @@ impl<R: Reconciler> ObjectActor<R> {
             found: self.found.take(),
             is_background_running: self.is_background_running,
             rng: self.rng.fork(),
-            has_room: self.company == Company::Alone && bookkeeping != Standing::Waits,
+            has_room: self.company == Company::Alone && bookkeeping != ActorStatus::Waits,
             actors: self.actors.clone(),
             cell: self.cell.clone(),
             background: Mutex::new(None),
@@ -565,14 +565,14 @@ impl<R: Reconciler> ObjectActor<R> {
     }
 
     /// Updates the actor's position in the queue for bookkeeping. A failed reconcile has no `action`, and is repeated.
-    fn note_bookkeeping(&self, before: Standing, action: Option<&Action>) {
+    fn note_bookkeeping(&self, before: ActorStatus, action: Option<&Action>) {
         let bookkeeping = self.actors.bookkeeping();
-        if before == Standing::HasTurn {
+        if before == ActorStatus::HasTurn {
             bookkeeping.end_turn(&self.key);
         }
         match action {
             Some(action) if action.has_postponed => bookkeeping.postpone(&self.key),
-            Some(_) if before == Standing::Waits => bookkeeping.cancel(&self.key),
+            Some(_) if before == ActorStatus::Waits => bookkeeping.cancel(&self.key),
             _ => {}
         }
     }

@@ -21,7 +21,7 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::background::{BackgroundLimits, ResourceUse};
-use crate::bookkeeping::{Bookkeeping, Standing};
+use crate::bookkeeping::{ActorStatus, Bookkeeping};
 use crate::gauge::StateGauge;
 use crate::history::{History, PastReconcile};
 use crate::inbox::{ReconcileReason, Snapshot};
@@ -448,7 +448,7 @@ impl<A: Application> Actors<A> {
     pub fn is_behind(&self, key: &A::Key) -> bool {
         let is_busy = self.snapshot(key).is_some_and(|actor| matches!(actor.state, "queued" | "running"));
         is_busy && self.0.limiter.is_open(A::kind(key))
-            || self.0.bookkeeping.standing(key) != Standing::NothingPostponed
+            || self.0.bookkeeping.standing(key) != ActorStatus::NothingPostponed
     }
 
     /// Says that work depends on postponed bookkeeping, so that none is postponed for long during the next `time`.

@@ -72,21 +72,21 @@ impl<K> Default for Bookkeeping<K> {
 
 /// Where an actor stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum ActorStatus {
     NothingPostponed,
     Waits,
     HasTurn,
 }
 
 impl<K: Clone + Ord> Bookkeeping<K> {
-    pub fn standing(&self, key: &K) -> Standing {
+    pub fn standing(&self, key: &K) -> ActorStatus {
         let state = self.lock();
         if state.turns.contains_key(key) {
-            Standing::HasTurn
+            ActorStatus::HasTurn
         } else if state.since.contains_key(key) {
-            Standing::Waits
+            ActorStatus::Waits
         } else {
-            Standing::NothingPostponed
+            ActorStatus::NothingPostponed
         }
     }
 

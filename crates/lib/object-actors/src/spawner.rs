@@ -14,7 +14,7 @@ use tokio::task::{AbortHandle, JoinError, JoinHandle};
 
 /// What happens to a task before its next poll, or to an actor before it handles a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
+pub enum HookAction {
     /// It continues.
     Go,
     /// It panics.
@@ -27,7 +27,7 @@ pub enum Verdict {
 
 /// Called before every poll of a task and every message of an actor. The argument is the task's label, or
 /// `ACTOR handles MESSAGE`.
-pub type PollHook = Arc<dyn Fn(&str) -> Verdict + Send + Sync>;
+pub type PollHook = Arc<dyn Fn(&str) -> HookAction + Send + Sync>;
 
 /// Starts tasks.
 #[derive(Clone, Default)]
@@ -51,8 +51,8 @@ impl Spawner {
     }
 
     /// Calls the hook for a message that `actor` is about to handle.
-    pub(crate) fn on_message(&self, actor: &dyn Display, message: &str) -> Verdict {
-        self.hook.as_ref().map_or(Verdict::Go, |hook| hook(&format!("{actor} handles {message}")))
+    pub(crate) fn on_message(&self, actor: &dyn Display, message: &str) -> HookAction {
+        self.hook.as_ref().map_or(HookAction::Go, |hook| hook(&format!("{actor} handles {message}")))
     }
 
     /// Polls `future` once on this thread, and spawns it only if it has to wait. A reconcile with nothing to do thus
@@ -114,9 +114,9 @@ impl<T> Future for Hooked<T> {
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         match (self.hook)(&self.label) {
-            Verdict::Go => self.future.as_mut().poll(cx),
-            Verdict::Freeze | Verdict::Stop => Poll::Pending,
-            Verdict::Panic => panic!("a fault was injected into {}", self.label),
+            HookAction::Go => self.future.as_mut().poll(cx),
+            HookAction::Freeze | HookAction::Stop => Poll::Pending,
+            HookAction::Panic => panic!("a fault was injected into {}", self.label),
         }
     }
 }

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use actix::{Actor, ActorContext, Context};
 
-use crate::spawner::{Spawner, Verdict, panic_message};
+use crate::spawner::{HookAction, Spawner, panic_message};
 
 thread_local! {
     static HANDLING: RefCell<Option<Handling>> = const { RefCell::new(None) };
@@ -62,9 +62,9 @@ where
 {
     Handling::note(name, message);
     let handled = catch_unwind(AssertUnwindSafe(|| match spawner.on_message(name, message) {
-        Verdict::Go | Verdict::Freeze => handle(state, ctx),
-        Verdict::Panic => panic!("a fault was injected"),
-        Verdict::Stop => {
+        HookAction::Go | HookAction::Freeze => handle(state, ctx),
+        HookAction::Panic => panic!("a fault was injected"),
+        HookAction::Stop => {
             ctx.stop();
             T::default()
         }

@@ -15,7 +15,7 @@ use solar_core::targets;
 use crate::finding::{detail, findings};
 use crate::phase::Phase;
 use crate::references::{needs, registry_bindings};
-use crate::{Finding, Gap, Node, Object, Query, Snapshot};
+use crate::{Gap, Node, Object, ObjectFinding, Query, Snapshot};
 
 /// The most similar objects that are shown, unless all are requested.
 const MAX_SHOWN: usize = 10;
@@ -234,7 +234,7 @@ impl Branches<'_> {
         if let Some(task) = self.snapshot.cache.render_tasks.get(name).filter(|_| node.kind == "RenderTask") {
             // It does not exist before the task starts, or if the task has no Target.
             let artifact = self.node(&Object::new("RenderArtifact", task.artifact()));
-            node.children.splice(..0, Some(artifact).filter(|it| !it.has(Finding::MISSING)));
+            node.children.splice(..0, Some(artifact).filter(|it| !it.has(ObjectFinding::MISSING)));
         }
     }
 
@@ -269,8 +269,8 @@ impl Branches<'_> {
     fn report(&self, target: &ObjectName, release: Option<&ObjectName>) -> Option<Node> {
         let cache = &self.snapshot.cache;
         condition::find(&cache.targets.get(target)?.status.get().conditions, installed::TYPE)?;
-        let node =
-            Some(self.node(&Object::new("TargetReport", target))).filter(|it| !it.has(Finding::MISSING))?;
+        let node = Some(self.node(&Object::new("TargetReport", target)))
+            .filter(|it| !it.has(ObjectFinding::MISSING))?;
         let Some(report) = cache.reports.get(target).and_then(|it| it.observation.as_ref()) else {
             return Some(node);
         };
@@ -356,8 +356,8 @@ fn overall(node: &Node) -> Phase {
     node.children.iter().map(overall).fold(node.phase(), Phase::min)
 }
 
-fn not_bound(why: &str) -> Finding {
-    Finding::new(Phase::Ready, "NotBound", why)
+fn not_bound(why: &str) -> ObjectFinding {
+    ObjectFinding::new(Phase::Ready, "NotBound", why)
 }
 
 fn line(state: &'static str, detail: String) -> Node {

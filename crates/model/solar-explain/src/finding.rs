@@ -17,7 +17,7 @@ use crate::{Object, Query, Snapshot};
 
 /// Something that is not as it should be, or is good to know.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub struct Finding {
+pub struct ObjectFinding {
     /// Type of the condition; empty if this is not a condition.
     #[serde(rename = "type", skip_serializing_if = "str::is_empty")]
     pub type_: String,
@@ -38,7 +38,7 @@ pub struct Finding {
     pub phase: Phase,
 }
 
-impl Finding {
+impl ObjectFinding {
     /// The reason for an object that does not exist.
     pub const MISSING: &str = "Missing";
 
@@ -77,34 +77,38 @@ impl Finding {
 }
 
 /// Returns the findings of `object`. There are none until it has been read.
-pub(crate) fn findings(snapshot: &Snapshot, object: &Object) -> Vec<Finding> {
+pub(crate) fn findings(snapshot: &Snapshot, object: &Object) -> Vec<ObjectFinding> {
     let (cache, Object { kind, name }) = (&snapshot.cache, object);
     if let Some(unreadable) = cache.unreadable.get(kind, name) {
-        return vec![Finding::new(Phase::Failed, summary::UNREADABLE, unreadable.message())];
+        return vec![ObjectFinding::new(Phase::Failed, summary::UNREADABLE, unreadable.message())];
     }
     let Some(cached) = cache.table(kind).and_then(|table| table.get(name)) else {
         let finding = snapshot.ask(Query::one(object)).map(|answer| match answer {
-            Ok(()) => Finding::new(Phase::Failed, Finding::MISSING, format!("this {kind} does not exist")),
-            Err(gap) => Finding::new(Phase::Ready, summary::UNREADABLE, gap.describe(kind)),
+            Ok(()) => ObjectFinding::new(
+                Phase::Failed,
+                ObjectFinding::MISSING,
+                format!("this {kind} does not exist"),
+            ),
+            Err(gap) => ObjectFinding::new(Phase::Ready, summary::UNREADABLE, gap.describe(kind)),
         });
         return finding.into_iter().collect();
     };
     let mut findings = Vec::new();
     if let Some(since) = snapshot.deleted.get(object) {
-        findings.push(Finding {
+        findings.push(ObjectFinding {
             since: Some(*since),
-            ..Finding::new(Phase::Updating, DELETING, "it is being deleted")
+            ..ObjectFinding::new(Phase::Updating, DELETING, "it is being deleted")
         });
     } else if is_unprocessed(cache, object) {
         let message = "the controller has not processed this object, or its last change";
-        findings.push(Finding::new(Phase::Updating, NOT_RECONCILED, message));
+        findings.push(ObjectFinding::new(Phase::Updating, NOT_RECONCILED, message));
     }
     let conditions = cached.conditions();
     findings.extend(match *kind {
         "PackageRevision" => of_package(cache, object),
         "RenderTask" => Vec::from_iter(of_task(&conditions)),
         "RenderArtifact" if conditions.is_empty() => {
-            vec![Finding::new(Phase::Ready, summary::NOT_PUSHED, detail(cache, object))]
+            vec![ObjectFinding::new(Phase::Ready, summary::NOT_PUSHED, detail(cache, object))]
         }
         "TargetReport" => {
             observed(cache, object).into_iter().chain(of_conditions(kind, &conditions)).collect()
@@ -115,7 +119,7 @@ pub(crate) fn findings(snapshot: &Snapshot, object: &Object) -> Vec<Finding> {
 }
 
 /// Returns each condition that is not as it should be, unless it repeats another one.
-fn of_conditions(kind: &str, conditions: &[Condition]) -> Vec<Finding> {
+fn of_conditions(kind: &str, conditions: &[Condition]) -> Vec<ObjectFinding> {
     let is_summary =
         |it: &Condition| [summary::READY, summary::RECONCILING, summary::STALLED].contains(&&*it.type_);
     let is_repeated =
@@ -129,15 +133,15 @@ fn of_conditions(kind: &str, conditions: &[Condition]) -> Vec<Finding> {
     };
     let found =
         conditions.iter().filter(|it| is_finding(it) && !(is_summary(it) && is_repeated(&*it.reason)));
-    found.map(|it| Finding::of(kind, it)).collect()
+    found.map(|it| ObjectFinding::of(kind, it)).collect()
 }
 
 /// Reads the whole object, because the cached conditions have no messages.
-fn of_package(cache: &Cache, object: &Object) -> Vec<Finding> {
+fn of_package(cache: &Cache, object: &Object) -> Vec<ObjectFinding> {
     let status = cache.package_revisions.get(&object.name).and_then(|it| it.object.status.as_ref());
     let conditions = status.map_or(&[][..], |status| &status.conditions);
     // If `Ready` has another reason, `Rendered` is about files that have been edited since.
-    let is_stale = |it: &Finding| {
+    let is_stale = |it: &ObjectFinding| {
         condition::find(conditions, summary::READY).is_some_and(|ready| ready.reason != it.reason)
     };
     let findings = of_conditions(object.kind, conditions).into_iter();
@@ -145,19 +149,22 @@ fn of_package(cache: &Cache, object: &Object) -> Vec<Finding> {
 }
 
 /// The first condition that is True counts, as in the column `STATUS` of kubectl.
-fn of_task(conditions: &[Condition]) -> Option<Finding> {
+fn of_task(conditions: &[Condition]) -> Option<ObjectFinding> {
     let scheduled = condition::find(conditions, render_task::JOB_SCHEDULED).filter(|it| it.status == "True");
     let finding = match solar_core::render_task::failure(conditions).or(scheduled) {
-        Some(condition) => Finding::of("RenderTask", condition),
-        None => Finding::new(Phase::Updating, "Rendering", "the chart is being rendered"),
+        Some(condition) => ObjectFinding::of("RenderTask", condition),
+        None => ObjectFinding::new(Phase::Updating, "Rendering", "the chart is being rendered"),
     };
     (!condition::is_true(conditions, render_task::JOB_SUCCEEDED)).then_some(finding)
 }
 
-fn observed(cache: &Cache, report: &Object) -> Option<Finding> {
+fn observed(cache: &Cache, report: &Object) -> Option<ObjectFinding> {
     let observation = cache.reports.get(&report.name)?.observation.as_ref()?;
     let message = format!("bootstrap version {}", observation.version);
-    Some(Finding { since: Some(observation.observed_at), ..Finding::new(Phase::Ready, "Observed", message) })
+    Some(ObjectFinding {
+        since: Some(observation.observed_at),
+        ..ObjectFinding::new(Phase::Ready, "Observed", message)
+    })
 }
 
 /// Returns a short text about an object, such as its address.

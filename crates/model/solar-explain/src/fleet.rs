@@ -265,7 +265,7 @@ pub struct Summary {
     pub namespaces: Vec<Namespace>,
     /// All that needs attention, the worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<crate::triage::Finding>,
+    pub findings: Vec<crate::triage::FleetFinding>,
     /// The notices, and the causes of the most urgent groups and of other objects. Each is listed once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<SampledCause>,

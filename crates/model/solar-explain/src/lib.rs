@@ -25,7 +25,10 @@ pub mod triage;
 
 pub use cause::{Cause, Explanation, Object, Step};
 pub use explain::{Facts, STATUS_NOT_WRITTEN, UNWRITTEN_FOR, Unwritten, explain};
-pub use finding::Finding;
+// Users of `solar-fleet` know it by this name.
+#[doc(hidden)]
+pub use finding::ObjectFinding as Finding;
+pub use finding::ObjectFinding;
 pub use links::Link;
 #[allow(deprecated, reason = "it stays public")]
 pub use references::named_artifacts;

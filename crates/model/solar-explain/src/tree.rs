@@ -8,7 +8,7 @@ use crate::branches::Branches;
 use crate::explain::ends_at;
 use crate::fleet::{DELETING, NOT_RECONCILED};
 use crate::phase::Phase;
-use crate::{Cause, Explanation, Finding, Object, Query, STATUS_NOT_WRITTEN, Snapshot};
+use crate::{Cause, Explanation, Object, ObjectFinding, Query, STATUS_NOT_WRITTEN, Snapshot};
 
 /// An object with everything that it depends on or leads to.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -21,7 +21,7 @@ pub struct Tree {
 
 impl Tree {
     /// Returns the explanation, with the node and the finding at which it ends.
-    pub fn cause(&self) -> Option<(&Explanation, &Node, &Finding)> {
+    pub fn cause(&self) -> Option<(&Explanation, &Node, &ObjectFinding)> {
         let node = self.root.cause()?;
         Some((self.explanation.as_ref()?, node, node.worst()?))
     }
@@ -47,7 +47,7 @@ pub struct Node {
     pub state: &'static str,
     /// What the object says about itself.
     #[serde(rename = "conditions", skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<Finding>,
+    pub findings: Vec<ObjectFinding>,
     /// Whether the explanation of the tree ends here. Then the worst finding is the cause.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_cause: bool,
@@ -63,7 +63,7 @@ impl Node {
     }
 
     /// Returns the first of the worst findings.
-    pub fn worst(&self) -> Option<&Finding> {
+    pub fn worst(&self) -> Option<&ObjectFinding> {
         self.findings.iter().min_by_key(|finding| finding.phase)
     }
 
@@ -89,15 +89,15 @@ impl Node {
         self
     }
 
-    pub(crate) fn edit(&mut self, edit: impl FnOnce(&mut Vec<Finding>)) {
+    pub(crate) fn edit(&mut self, edit: impl FnOnce(&mut Vec<ObjectFinding>)) {
         edit(&mut self.findings);
         self.state = self.worst().map_or("ready", |finding| finding.state);
     }
 
     /// Turns the object's problems into notices, because nothing above it waits for them.
     pub(crate) fn aside(mut self) -> Self {
-        let matters = |it: &Finding| [Finding::MISSING, NOT_RECONCILED].contains(&&*it.reason);
-        let aside = |it: Finding| if matters(&it) { it } else { it.with_phase(Phase::Ready) };
+        let matters = |it: &ObjectFinding| [ObjectFinding::MISSING, NOT_RECONCILED].contains(&&*it.reason);
+        let aside = |it: ObjectFinding| if matters(&it) { it } else { it.with_phase(Phase::Ready) };
         self.edit(|findings| *findings = findings.drain(..).map(aside).collect());
         self
     }
@@ -121,7 +121,7 @@ impl Node {
     fn explanation(&self) -> Option<Explanation> {
         let (object, finding) = (self.object(), self.worst().filter(|it| it.state != "ready")?);
         let cause = match finding.phase {
-            _ if finding.reason == Finding::MISSING => Cause::Missing(object.clone()),
+            _ if finding.reason == ObjectFinding::MISSING => Cause::Missing(object.clone()),
             Phase::Failed => Cause::Condition,
             _ => Cause::Progress,
         };
@@ -134,27 +134,29 @@ impl Node {
         let shown = match (&explanation.condition, &explanation.cause) {
             // The Registry may not have been checked since.
             (_, Cause::Secret { .. }) if !is_last => {
-                Finding::new(Phase::Failed, "Unusable", &*explanation.message)
+                ObjectFinding::new(Phase::Failed, "Unusable", &*explanation.message)
             }
-            (Some(condition), _) => Finding::of(kind, condition).with_phase(explanation.phase()),
+            (Some(condition), _) => ObjectFinding::of(kind, condition).with_phase(explanation.phase()),
             (None, Cause::StatusNotWritten(_)) => {
-                Finding::new(Phase::Failed, STATUS_NOT_WRITTEN, &*explanation.message)
+                ObjectFinding::new(Phase::Failed, STATUS_NOT_WRITTEN, &*explanation.message)
             }
-            (None, Cause::Finalizer(_)) => Finding::new(Phase::Failed, DELETING, &*explanation.message),
+            (None, Cause::Finalizer(_)) => ObjectFinding::new(Phase::Failed, DELETING, &*explanation.message),
             (None, _) => self.worst().cloned().unwrap_or_default(),
         };
         self.is_cause = true;
         self.edit(|findings| {
-            match findings.iter().position(|it| it.reason == Finding::MISSING || it.label() == shown.label())
+            match findings
+                .iter()
+                .position(|it| it.reason == ObjectFinding::MISSING || it.label() == shown.label())
             {
-                Some(at) if findings[at].reason == Finding::MISSING => {
+                Some(at) if findings[at].reason == ObjectFinding::MISSING => {
                     findings[at].message = how_to_correct(parent);
                 }
                 Some(at) => {
                     let own = findings.remove(at);
                     // The explanation of a package has no message.
                     let message = if shown.message.is_empty() { own.message } else { shown.message.clone() };
-                    findings.insert(0, Finding { message, since: own.since, ..shown });
+                    findings.insert(0, ObjectFinding { message, since: own.since, ..shown });
                 }
                 None if explanation.is_broken() || findings.is_empty() => findings.insert(0, shown),
                 None => {}

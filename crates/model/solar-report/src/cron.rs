@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::container::{Activity, Container, MAX_NAME, word};
 use crate::objects::{HelmRelease, time};
 use crate::trouble::after;
-use crate::verdict::{Finding, Kind, SHORT_LAPSE};
+use crate::verdict::{HealthFinding, Kind, SHORT_LAPSE};
 
 /// The reasons for the end of a container whose program never ran.
 const NEVER_RAN: [&str; 2] = ["StartError", "ContainerCannotRun"];
@@ -78,10 +78,10 @@ impl Run {
         key: &str,
         started: Option<Timestamp>,
         timeout: SignedDuration,
-    ) -> Vec<(Timestamp, Finding)> {
+    ) -> Vec<(Timestamp, HealthFinding)> {
         let (pod, created) =
             (word(key.rsplit('/').next().unwrap_or(key), MAX_NAME), self.created.unwrap_or(self.scheduled));
-        let finding = |kind, cause: &str| Finding {
+        let finding = |kind, cause: &str| HealthFinding {
             kind,
             since: Some(created),
             message: format!("CronJob {} cannot start its Jobs: {cause}", self.cron_job),
@@ -146,7 +146,7 @@ impl Runs {
         release: &HelmRelease,
         ended: Option<Timestamp>,
         lost_nodes: &BTreeSet<String>,
-    ) -> Vec<(Timestamp, Finding)> {
+    ) -> Vec<(Timestamp, HealthFinding)> {
         let prefix = format!("{cron_job}-");
         // The name of a Pod may cut that of its Job short, but never that of its CronJob.
         let named = self.0.range(Box::from(&*prefix)..).take_while(|(key, _)| key.starts_with(&prefix));

@@ -14,10 +14,10 @@ use crate::node::Node;
 use crate::objects::HelmRelease;
 use crate::pod::{Eviction, Pod};
 use crate::pods::{News, PodIndex};
-use crate::resources::{Checked, Checks, Outcome};
+use crate::resources::{Checked, Checks, ResourceReading};
 use crate::skipped_hooks::FirstInstallations;
 use crate::trouble::{Trouble, after};
-use crate::verdict::Finding;
+use crate::verdict::HealthFinding;
 use crate::workload::{Id, Workload, WorkloadKind};
 
 /// Two watches keep no order. So a change this soon after a Helm action is taken as part of it.
@@ -80,7 +80,7 @@ struct Suspect {
     last_loss: Option<Timestamp>,
     evictions: Evictions,
     /// The last finding during an outage. It holds until the outage no longer counts.
-    last_finding: Option<Finding>,
+    last_finding: Option<HealthFinding>,
 }
 
 /// The last evictions that the Pods of a workload have caused themselves.
@@ -237,7 +237,12 @@ impl Workloads {
     }
 
     /// Notes the `outcomes` of all `checks`, each with the name of its HelmRelease. Returns whether a report may change.
-    pub fn set_checked(&mut self, checks: Checks, outcomes: Vec<(String, Outcome)>, now: Timestamp) -> bool {
+    pub fn set_checked(
+        &mut self,
+        checks: Checks,
+        outcomes: Vec<(String, ResourceReading)>,
+        now: Timestamp,
+    ) -> bool {
         self.checked.set(checks, outcomes, now)
     }
 

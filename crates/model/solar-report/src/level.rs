@@ -25,13 +25,13 @@ pub(crate) fn awaited(release: &HelmRelease) -> Option<&str> {
 
 /// A state with its cause.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Finding {
+pub(crate) struct LevelState {
     pub state: ChartState,
     pub message: Option<String>,
     pub since: Option<Timestamp>,
 }
 
-impl Finding {
+impl LevelState {
     pub fn new(state: ChartState, message: String) -> Self {
         Self { state, message: Some(message), since: None }
     }
@@ -51,13 +51,13 @@ impl Finding {
 }
 
 /// Returns how an object was changed on the cluster.
-fn interference(kind: &str, object: &Common) -> Option<Finding> {
+fn interference(kind: &str, object: &Common) -> Option<LevelState> {
     let name = &object.name;
     if object.is_suspended {
-        return Some(Finding::new(ChartState::Suspended, format!("{kind} {name} has spec.suspend")));
+        return Some(LevelState::new(ChartState::Suspended, format!("{kind} {name} has spec.suspend")));
     }
     let editor = object.editor.as_ref()?;
-    Some(Finding::new(ChartState::Edited, format!("{editor} has changed the spec of {kind} {name}")))
+    Some(LevelState::new(ChartState::Edited, format!("{editor} has changed the spec of {kind} {name}")))
 }
 
 fn failure(condition: Option<&Condition>) -> Option<&Condition> {
@@ -65,7 +65,7 @@ fn failure(condition: Option<&Condition>) -> Option<&Condition> {
 }
 
 /// Returns the state of the chart that `source` names. Without a source, it is that of the last attempt.
-pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Finding {
+pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> LevelState {
     let (name, ready) = (&release.common.name, release.common.ready.as_ref());
     let of_source = || interference("OCIRepository", &source?.common);
     if let Some(finding) = interference("HelmRelease", &release.common).or_else(of_source) {
@@ -73,8 +73,8 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
     }
     if release.common.is_deleting {
         let uninstalls =
-            || Finding::new(ChartState::Installing, format!("HelmRelease {name} is being uninstalled"));
-        return failure(ready).map_or_else(uninstalls, |failed| Finding::failed(release, failed));
+            || LevelState::new(ChartState::Installing, format!("HelmRelease {name} is being uninstalled"));
+        return failure(ready).map_or_else(uninstalls, |failed| LevelState::failed(release, failed));
     }
     // The current content is not at fault, so this must not withdraw its revision.
     let awaits_repetition = |why: &str| {
@@ -83,7 +83,7 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
              the cluster",
             release.owner.as_deref().unwrap_or_default()
         );
-        Finding::new(ChartState::Installing, message)
+        LevelState::new(ChartState::Installing, message)
     };
     match &release.unfinished {
         Some(Unfinished::OwnNamespace) if release.is_workload => {
@@ -100,7 +100,7 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
                 "helm-controller stopped during the installation. {}",
                 advice::between_hooks(release)
             );
-            return Finding::new(ChartState::Installing, message);
+            return LevelState::new(ChartState::Installing, message);
         }
         Some(_) if release.has_new_content(source) => {
             return awaits_repetition(
@@ -110,7 +110,7 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
         Some(
             Unfinished::Hook(failed) | Unfinished::BeforeHooks(failed) | Unfinished::BetweenHooks(failed),
         ) => {
-            return Finding::failed(release, failed);
+            return LevelState::failed(release, failed);
         }
     }
     if let Some(source) = source {
@@ -121,14 +121,14 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
         match &source.common.ready {
             Some(failed) if failed.holds == Some(false) && needs_no_poll => {}
             Some(failed) if failed.holds == Some(false) => {
-                return Finding::of(ChartState::FetchFailed, failed);
+                return LevelState::of(ChartState::FetchFailed, failed);
             }
             Some(ready) if ready.holds == Some(true) && has_pinned && source.has_finished_spec => {}
-            _ => return Finding::waits_for("OCIRepository", &source.common.name),
+            _ => return LevelState::waits_for("OCIRepository", &source.common.name),
         }
     }
     if let Some(dependency) = awaited(release) {
-        return Finding::waits_for("HelmRelease", dependency);
+        return LevelState::waits_for("HelmRelease", dependency);
     }
     let wanted = source.map_or(release.attempted_digest.as_deref(), OciRepository::digest);
     let has_tried = release.has_tried_spec && release.attempted_digest.as_deref() == wanted;
@@ -154,7 +154,7 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
     let is_undone = is_deployed && release.has_earlier_failure && !release.lacks_patches;
     match (ready, released.or(failed)) {
         (Some(ready), _) if ready.reason == "UpgradeFailed" && is_undone => {
-            Finding::of(ChartState::Installed, ready)
+            LevelState::of(ChartState::Installed, ready)
         }
         // If only the patches have changed, and their upgrade fails before Helm stores it, Flux calls its retry a success.
         (Some(ready), _) if ready.holds == Some(true) && is_deployed && release.lacks_patches => {
@@ -162,13 +162,13 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
                 "Flux has not applied the change of spec.helm.patches or spec.helm.keep: correct it, or run `flux reconcile \
                  helmrelease {name} --force` on the cluster, which also shows the cause"
             );
-            Finding { message: Some(message), ..Finding::of(ChartState::Failed, ready) }
+            LevelState { message: Some(message), ..LevelState::of(ChartState::Failed, ready) }
         }
         (Some(ready), _) if ready.holds == Some(true) && is_deployed => {
-            Finding::of(ChartState::Installed, ready)
+            LevelState::of(ChartState::Installed, ready)
         }
-        (Some(ready), Some(failed)) if ready.holds != Some(true) => Finding::failed(release, failed),
-        (Some(ready), _) if ready.holds.is_none() => Finding::of(ChartState::Installing, ready),
-        _ => Finding::waits_for("HelmRelease", name),
+        (Some(ready), Some(failed)) if ready.holds != Some(true) => LevelState::failed(release, failed),
+        (Some(ready), _) if ready.holds.is_none() => LevelState::of(ChartState::Installing, ready),
+        _ => LevelState::waits_for("HelmRelease", name),
     }
 }

@@ -35,6 +35,9 @@ pub use objects::{BOOTSTRAP, HelmRelease, OciRepository, POST_INSTALL_ANNOTATION
 pub use pod::Pod;
 pub use repair::Repair;
 pub use report::{Flux, report, report_with_health, without_flux};
-pub use resources::{Checks, Evaluator, Outcome, Resource, Rule};
+pub use resources::{Checks, Evaluator, Resource, ResourceReading, Rule};
 pub use skipped_hooks::FirstInstallations;
 pub use workload::{FLUX_NAMESPACE_LABEL, Workload, WorkloadKind};
+
+/// The released name of [`ResourceReading`].
+pub use resources::ResourceReading as Outcome;

@@ -10,7 +10,7 @@ use solar_core::reporting::{condition, escape};
 
 use crate::advice;
 use crate::health::{Examination, Workloads};
-use crate::level::{self, Finding};
+use crate::level::{self, LevelState};
 use crate::objects::{BOOTSTRAP, HelmRelease, OciRepository};
 
 /// The objects in the namespace of Flux, by name.
@@ -72,7 +72,7 @@ fn combine(flux: Flux<'_>, mut examination: Option<&mut Examination<'_>>) -> Tar
         let finding = if inner.common.is_deleting {
             level::of(inner, None)
         } else {
-            Finding::new(
+            LevelState::new(
                 ChartState::Failed,
                 format!("HelmRelease {name} was left behind: delete it to uninstall its workload"),
             )
@@ -140,7 +140,7 @@ fn add_health(release: &mut ReportedChart, inners: &[&HelmRelease], examination:
 
 /// Returns the report of a cluster on which no bootstrap chart can run, because of `cause`.
 pub fn without_flux(cause: &str) -> TargetReportSpec {
-    let bootstrap = chart(BOOTSTRAP, Finding::new(ChartState::Failed, cause.to_owned()));
+    let bootstrap = chart(BOOTSTRAP, LevelState::new(ChartState::Failed, cause.to_owned()));
     TargetReportSpec { bootstrap: Some(bootstrap), ..TargetReportSpec::default() }
 }
 
@@ -149,16 +149,16 @@ impl<'a> Flux<'a> {
         self.sources.get(release.source.as_ref()?)
     }
 
-    fn level(self, release: &HelmRelease) -> Finding {
+    fn level(self, release: &HelmRelease) -> LevelState {
         let (source, name) = (self.source(release), release.source.as_deref().unwrap_or_default());
         match level::of(release, source) {
             // Helm creates the HelmRelease before its source.
-            Finding { state: ChartState::Failed, .. }
+            LevelState { state: ChartState::Failed, .. }
                 if source.is_none()
                     && release.owner.is_some()
                     && release.common.ready.as_ref().is_some_and(|it| it.reason == "ArtifactFailed") =>
             {
-                Finding::waits_for("OCIRepository", name)
+                LevelState::waits_for("OCIRepository", name)
             }
             finding => finding,
         }
@@ -168,7 +168,7 @@ impl<'a> Flux<'a> {
     fn release(self, middle: &HelmRelease, inners: &[&HelmRelease]) -> ReportedChart {
         let name = middle.unique_name.as_ref().unwrap_or(&middle.common.name);
         if middle.hands_over && !inners.is_empty() && inners.iter().all(|it| it.common.is_suspended) {
-            let finding = Finding::new(ChartState::Installing, "The workload is handed over".to_owned());
+            let finding = LevelState::new(ChartState::Installing, "The workload is handed over".to_owned());
             return ReportedChart { is_handed_over: true, ..self.with_digests(chart(name, finding), middle) };
         }
         let own = self.level(middle);
@@ -178,7 +178,7 @@ impl<'a> Flux<'a> {
         let finding = match (own.state, workload) {
             (ChartState::Installed, Some(workload)) => workload,
             (ChartState::Installed, None) => {
-                Finding::waits_for("the workload of HelmRelease", &middle.common.name)
+                LevelState::waits_for("the workload of HelmRelease", &middle.common.name)
             }
             // The release charts of early templates wait for their workload, and only say that they timed out.
             (ChartState::Failed, Some(workload)) if workload.state.is_problem() => workload,
@@ -199,7 +199,7 @@ impl<'a> Flux<'a> {
     }
 
     /// Returns the state of a workload. A success or failure with an earlier release chart does not count.
-    fn workload(self, middle: &HelmRelease, inner: &HelmRelease) -> Finding {
+    fn workload(self, middle: &HelmRelease, inner: &HelmRelease) -> LevelState {
         let finding = self.level(inner);
         let stamp = &inner.common.stamp;
         let is_current = stamp.is_none()
@@ -207,7 +207,7 @@ impl<'a> Flux<'a> {
                 && self.source(inner).is_some_and(|it| it.common.stamp == *stamp);
         match finding.state {
             ChartState::Installed | ChartState::Failed | ChartState::FetchFailed if !is_current => {
-                Finding::waits_for("HelmRelease", &inner.common.name)
+                LevelState::waits_for("HelmRelease", &inner.common.name)
             }
             _ => finding,
         }
@@ -230,7 +230,7 @@ impl<'a> Flux<'a> {
     }
 }
 
-fn chart(name: &str, finding: Finding) -> ReportedChart {
+fn chart(name: &str, finding: LevelState) -> ReportedChart {
     ReportedChart {
         name: fit(name, ReportedChart::MAX_NAME),
         state: finding.state,

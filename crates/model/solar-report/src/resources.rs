@@ -15,7 +15,7 @@ use crate::advice;
 use crate::decryption::{self, KUSTOMIZATION};
 use crate::expression::Expression;
 use crate::objects::{HelmRelease, annotation};
-use crate::verdict::{Finding, Kind};
+use crate::verdict::{HealthFinding, Kind};
 
 /// The most objects of one rule that are read.
 const MAX_OBJECTS: usize = 100;
@@ -195,20 +195,20 @@ type Parsed = (Field, Result<Expression, String>);
 
 impl Evaluator {
     /// Judges `resource`, which is the `object`, or has been deleted.
-    pub fn judge(&self, resource: &Resource, object: Option<&Value>) -> Outcome {
+    pub fn judge(&self, resource: &Resource, object: Option<&Value>) -> ResourceReading {
         let trouble =
-            |kind, predicate: &str| Outcome(State::Trouble(kind, format!("{resource} {predicate}")));
+            |kind, predicate: &str| ResourceReading(State::Trouble(kind, format!("{resource} {predicate}")));
         let Some(object) = object else {
             // Kubernetes deletes a finished Job when its time to live is over.
             let has_ended = resource.is("batch", "Job");
             return if has_ended {
-                Outcome(State::Healthy)
+                ResourceReading(State::Healthy)
             } else {
                 trouble(Kind::Unavailable, "was deleted")
             };
         };
         let Criterion::Expressions(position, expressions) = &self.0 else {
-            return Outcome(
+            return ResourceReading(
                 decryption::trouble(object).map_or(State::Healthy, |it| State::Trouble(Kind::Struggling, it)),
             );
         };
@@ -227,7 +227,7 @@ impl Evaluator {
             let path = format!("spec.helm.healthCheckExprs[{position}].{name}");
             match (expression.as_ref().map_err(Clone::clone).and_then(|it| it.holds_for(object)), kind) {
                 (Ok(false), _) => {}
-                (Ok(true), None) => return Outcome(State::Healthy),
+                (Ok(true), None) => return ResourceReading(State::Healthy),
                 (Ok(true), Some(kind)) => return trouble(kind, &format!("meets {path}")),
                 // Nothing shows that the workload runs, and nothing shows that it fails.
                 (Err(why), _) => {
@@ -241,7 +241,7 @@ impl Evaluator {
 
 /// What reading one object has shown.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outcome(State);
+pub struct ResourceReading(State);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum State {
@@ -251,7 +251,7 @@ enum State {
     Forbidden(String),
 }
 
-impl Outcome {
+impl ResourceReading {
     /// The reporter may not read the kind of `resource`, whose name in addresses is `plural`.
     pub fn forbidden(resource: &Resource, plural: &str) -> Self {
         let dot = if resource.group.is_empty() { "" } else { "." };
@@ -293,11 +293,11 @@ pub(crate) struct Checked {
 
 impl Checked {
     /// Replaces all outcomes, and returns whether they differ.
-    pub fn set(&mut self, checks: Checks, outcomes: Vec<(String, Outcome)>, now: Timestamp) -> bool {
+    pub fn set(&mut self, checks: Checks, outcomes: Vec<(String, ResourceReading)>, now: Timestamp) -> bool {
         let mut states: BTreeMap<_, Vec<_>> = BTreeMap::new();
         let mistakes =
             checks.rules().filter_map(|(release, rule)| Some((release.to_owned(), rule.mistake()?)));
-        let read = outcomes.into_iter().map(|(release, Outcome(state))| (release, state));
+        let read = outcomes.into_iter().map(|(release, ResourceReading(state))| (release, state));
         for (release, state) in mistakes.chain(read).filter(|(_, it)| *it != State::Healthy) {
             let earlier = self.states.get(&release).into_iter().flatten().find(|(it, _)| *it == state);
             let since = earlier.map_or(now, |(_, since)| *since);
@@ -316,10 +316,10 @@ impl Checked {
         self.checks.0.contains_key(release)
     }
 
-    pub fn findings(&self, release: &str) -> impl Iterator<Item = Finding> {
+    pub fn findings(&self, release: &str) -> impl Iterator<Item = HealthFinding> {
         self.states(release).filter_map(|(state, since)| match state {
             State::Trouble(kind, message) => {
-                Some(Finding { kind: *kind, since: Some(*since), message: message.clone() })
+                Some(HealthFinding { kind: *kind, since: Some(*since), message: message.clone() })
             }
             State::Healthy | State::Forbidden(_) => None,
         })

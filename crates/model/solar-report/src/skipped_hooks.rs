@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use crate::hooks::InstallHooks;
 use crate::objects::{HelmRelease, NO_HOOKS_ANNOTATION, OciRepository};
-use crate::verdict::{Finding, Kind};
+use crate::verdict::{HealthFinding, Kind};
 
 /// Returns the finding for a workload whose hooks were skipped. Its revision is not at fault, and has not been tested.
-pub(crate) fn finding(release: &HelmRelease) -> Finding {
+pub(crate) fn finding(release: &HelmRelease) -> HealthFinding {
     let name = &release.common.name;
     let in_helm = release.release_name.as_ref().unwrap_or(name);
     let message = format!(
@@ -20,7 +20,7 @@ pub(crate) fn finding(release: &HelmRelease) -> Finding {
          helmrelease {name}`. If the workload needs none, run `kubectl annotate helmrelease {name} {NO_HOOKS_ANNOTATION}=true`. Use \
          the namespace of Flux, but helm.storageNamespace for the Secrets if that is set"
     );
-    Finding { kind: Kind::NotUpdated, since: None, message }
+    HealthFinding { kind: Kind::NotUpdated, since: None, message }
 }
 
 /// The progress of a first installation. An installation that has succeeded with its hooks is forgotten.

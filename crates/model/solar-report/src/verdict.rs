@@ -43,14 +43,14 @@ impl Kind {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Finding {
+pub(crate) struct HealthFinding {
     pub kind: Kind,
     pub since: Option<Timestamp>,
     pub message: String,
 }
 
 /// Returns the worst finding, and of those the oldest.
-pub(crate) fn worst(findings: impl IntoIterator<Item = Finding>) -> Option<Finding> {
+pub(crate) fn worst(findings: impl IntoIterator<Item = HealthFinding>) -> Option<HealthFinding> {
     findings.into_iter().min_by_key(|it| (std::cmp::Reverse(it.kind), it.since))
 }
 
@@ -87,26 +87,27 @@ pub(crate) struct Case<'a> {
 
 /// The result of a [`Case`].
 #[derive(Debug, Default)]
-pub(crate) struct Verdict {
-    pub finding: Option<Finding>,
+pub(crate) struct CaseResult {
+    pub finding: Option<HealthFinding>,
     /// Why Helm could wait for it in vain, if the cause is a node.
-    pub lost: Option<Finding>,
+    pub lost: Option<HealthFinding>,
     pub restarts: Option<Restarts>,
     /// When it changes without an event.
     pub until: Option<Timestamp>,
 }
 
-pub(crate) fn judge(case: &Case<'_>) -> Verdict {
+pub(crate) fn judge(case: &Case<'_>) -> CaseResult {
     if case.object.has_lost_nodes {
         let message = format!(
             "{} has lost all its Pods, because its node selector or its tolerations fit no node",
             case.id
         );
-        let finding = case.unless_edited(Finding { kind: Kind::Failing, since: case.installed, message });
-        return Verdict { finding: Some(finding), ..Verdict::default() };
+        let finding =
+            case.unless_edited(HealthFinding { kind: Kind::Failing, since: case.installed, message });
+        return CaseResult { finding: Some(finding), ..CaseResult::default() };
     }
     if case.object.pods.wanted == 0 {
-        return Verdict::default();
+        return CaseResult::default();
     }
     let revision = case.revision();
     let (current, outdated): (Vec<_>, _) =
@@ -118,7 +119,7 @@ pub(crate) fn judge(case: &Case<'_>) -> Verdict {
     let of_pods = worst(of_pods.into_iter().chain(judge.refusal()));
     let findings = [judge.update(of_pods.as_ref()), of_pods, judge.evictions(), judge.outage()];
     let finding = worst(findings.into_iter().flatten()).map(|it| case.unless_edited(it));
-    Verdict { finding, lost: judge.lost(), restarts: judge.restarts(), until: judge.until }
+    CaseResult { finding, lost: judge.lost(), restarts: judge.restarts(), until: judge.until }
 }
 
 impl Case<'_> {
@@ -161,11 +162,11 @@ impl Case<'_> {
         self.installed.max(self.excused)
     }
 
-    fn finding(&self, kind: Kind, since: Option<Timestamp>, cause: &str) -> Finding {
+    fn finding(&self, kind: Kind, since: Option<Timestamp>, cause: &str) -> HealthFinding {
         let Pods { available, wanted, .. } = self.outage.map_or(self.object.pods, |(_, pods)| pods);
         let colon = if cause.is_empty() { "" } else { ": " };
         let message = format!("{} has {available} of {wanted} Pods available{colon}{cause}", self.id);
-        Finding { kind, since, message }
+        HealthFinding { kind, since, message }
     }
 
     /// Returns the evictions of the revision. They have no excuse, because each would give itself one by the outage that it causes.
@@ -181,14 +182,14 @@ impl Case<'_> {
     }
 
     /// Pods that a person has changed since the installation do not show a failure of the revision.
-    fn unless_edited(&self, finding: Finding) -> Finding {
+    fn unless_edited(&self, finding: HealthFinding) -> HealthFinding {
         let is_later =
             |(at, _): &&(Timestamp, Box<str>)| self.installed.is_some_and(|installed| *at > installed);
         match self.object.edit.as_ref().filter(is_later) {
             Some((_, editor)) if finding.kind == Kind::Failing && !self.object.has_owner => {
                 let message =
                     format!("{}, after {editor} has changed its Pods: revert that", finding.message);
-                Finding { kind: Kind::NotUpdated, message, ..finding }
+                HealthFinding { kind: Kind::NotUpdated, message, ..finding }
             }
             _ => finding,
         }
@@ -213,7 +214,7 @@ impl Judge<'_> {
     }
 
     /// Judges whether the Pods have the current template. `of_pods` is the worst finding about the current ones.
-    fn update(&mut self, of_pods: Option<&Finding>) -> Option<Finding> {
+    fn update(&mut self, of_pods: Option<&HealthFinding>) -> Option<HealthFinding> {
         let (case, update) = (self.case, &self.case.object.update);
         if case.object.is_stale {
             let is_unknown = !case.is_settled && !case.was_awaited;
@@ -254,7 +255,11 @@ impl Judge<'_> {
             return Some(match of_pods.filter(|it| it.kind >= Kind::Struggling) {
                 Some(pod) => {
                     let since = pod.since.into_iter().chain(since).min();
-                    Finding { kind: Kind::Failing, since, message: format!("{}, and {stop}", pod.message) }
+                    HealthFinding {
+                        kind: Kind::Failing,
+                        since,
+                        message: format!("{}, and {stop}", pod.message),
+                    }
                 }
                 None => self.lost().unwrap_or_else(|| case.finding(Kind::Failing, since, stop)),
             });
@@ -273,7 +278,7 @@ impl Judge<'_> {
     }
 
     /// Says why Kubernetes cannot create Pods. A quota may only be full until the old Pods have gone.
-    fn refusal(&mut self) -> Option<Finding> {
+    fn refusal(&mut self) -> Option<HealthFinding> {
         let (case, (since, why)) = (self.case, self.case.object.refusal.as_ref()?);
         let since = (*since).max(case.start()).unwrap_or(case.now);
         let kind = if self.was_available {
@@ -288,7 +293,7 @@ impl Judge<'_> {
     }
 
     /// Says why too few Pods are available, unless their containers or a refusal do.
-    fn outage(&self) -> Option<Finding> {
+    fn outage(&self) -> Option<HealthFinding> {
         let (case, (since, _)) = (self.case, self.case.outage?);
         let missing = case.pods.iter().filter(|(_, pod)| !pod.is_ready || pod.place == Place::Leaving);
         let is_telling =
@@ -310,7 +315,7 @@ impl Judge<'_> {
     }
 
     /// Returns a Pod that its node keeps from running. A DaemonSet also creates Pods for nodes that are down.
-    fn lost(&mut self) -> Option<Finding> {
+    fn lost(&mut self) -> Option<HealthFinding> {
         let case = self.case;
         let (name, pod) = case.pods.iter().find(|(_, pod)| {
             let is_unreached = pod.place == Place::Arriving && case.id.0 == WorkloadKind::DaemonSet;

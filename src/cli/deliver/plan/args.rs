@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use solar_build::{Access, PlainHttp};
 use solar_core::access::hostname::Hostname;
-use solar_plan::{Finding, Format, Rendering, Request};
+use solar_plan::{FailOn, Format, Rendering, Request};
 use solar_registries::Threads;
 
 use crate::cli::args::connection::ConnectArgs;
@@ -46,7 +46,7 @@ pub struct PlanArgs {
     pub output: Format,
     /// Exit with 1 only for these findings, separated by commas, instead of for any change. Errors always exit with 2
     #[arg(long, value_enum, value_delimiter = ',', value_name = "FINDINGS")]
-    pub fail_on: Vec<Finding>,
+    pub fail_on: Vec<FailOn>,
     /// The oci://HOST/PATH that you pass to `build --push`; by default the one that existing Releases use. `plan` pushes nothing
     #[arg(long, value_name = "PREFIX", value_parser = build::Prefix)]
     pub push: Option<Hostname>,
@@ -125,7 +125,7 @@ impl PlanArgs {
 
     /// Refuses a finding that could never be found, because a pipeline would rely on it.
     pub(super) fn check(&self) -> Result<(), String> {
-        let needs_objects = self.fail_on.iter().any(|it| matches!(it, Finding::Danger | Finding::Canary));
+        let needs_objects = self.fail_on.iter().any(|it| matches!(it, FailOn::Danger | FailOn::Canary));
         if needs_objects && !self.rendering.render {
             return Err("--fail-on danger and canary need --render".to_owned());
         }

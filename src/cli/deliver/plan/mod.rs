@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use kube::Client;
 use solar_explain::escape;
-pub use solar_plan::{Finding, Format, Plan};
+pub use solar_plan::{FailOn, Format, Plan};
 use solar_terminal::{Terminal, warn};
 
 pub use self::args::{PlanArgs, RenderArgs};

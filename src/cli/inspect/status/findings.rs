@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use solar_core::reporting::wording::{counted, grouped};
 use solar_explain::escape;
-use solar_explain::triage::{self, Finding, Severity};
+use solar_explain::triage::{self, FleetFinding, Severity};
 use solar_terminal::program::as_typed;
 use solar_terminal::{Color, Terminal, age};
 
@@ -15,7 +15,7 @@ const MOST: usize = 10;
 const NAMED: usize = 3;
 
 /// Returns the text for `findings`, which are in their order. Its first line counts them, so that none is overlooked.
-pub(super) fn text(findings: &[Finding], terminal: Terminal, now: Timestamp, shows_all: bool) -> String {
+pub(super) fn text(findings: &[FleetFinding], terminal: Terminal, now: Timestamp, shows_all: bool) -> String {
     if findings.is_empty() {
         return String::new();
     }
@@ -44,8 +44,8 @@ pub(super) fn text(findings: &[Finding], terminal: Terminal, now: Timestamp, sho
     text
 }
 
-fn line(finding: &Finding, now: Timestamp) -> String {
-    let Finding { subject, message, targets, .. } = finding;
+fn line(finding: &FleetFinding, now: Timestamp) -> String {
+    let FleetFinding { subject, message, targets, .. } = finding;
     let names = targets.iter().take(NAMED).map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let place = match (targets.len(), &finding.object) {
         (0, Some(object)) if object.to_string() != *subject => format!("for {object}"),

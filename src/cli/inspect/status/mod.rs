@@ -20,7 +20,7 @@ use solar_core::release::ReleaseState;
 use solar_core::target_report::trust;
 use solar_explain::fleet::{self, SampledCause, Summary};
 use solar_explain::phase::Phase;
-use solar_explain::triage::{self, Finding};
+use solar_explain::triage::{self, FleetFinding};
 use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, advice, escape, releases};
 use solar_fleet::Source;
 use solar_terminal::{Output, Terminal};
@@ -200,7 +200,7 @@ fn to_examine(snapshot: &Snapshot, examples: &[ObjectName]) -> (Vec<ObjectName>,
 }
 
 /// Returns a warning for each reason why there may be further findings.
-fn omissions(snapshot: &Snapshot, examples: &[ObjectName]) -> Vec<Finding> {
+fn omissions(snapshot: &Snapshot, examples: &[ObjectName]) -> Vec<FleetFinding> {
     let more = Some(to_examine(snapshot, examples).1).filter(|it| *it > 0);
     let more = more.map(|it| {
         format!("the causes of {it} more groups of Targets were not read: choose one with --namespace")
@@ -211,7 +211,7 @@ fn omissions(snapshot: &Snapshot, examples: &[ObjectName]) -> Vec<Finding> {
         }
         _ => None,
     });
-    more.into_iter().chain(failed).map(Finding::incomplete).collect()
+    more.into_iter().chain(failed).map(FleetFinding::incomplete).collect()
 }
 
 /// Returns the numbers and the groups of the Targets.
@@ -234,7 +234,7 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     summary.findings = snapshot
         .notices
         .iter()
-        .map(Finding::from)
+        .map(FleetFinding::from)
         .chain(triage::findings(snapshot, &current, true, now))
         .chain(omissions(snapshot, &examples))
         .collect();

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use solar_core::naming::object::ObjectName;
 use solar_explain::fleet::{Fleet, NOT_RECONCILED, State, Summary, summary};
 use solar_explain::phase::Phase;
-use solar_explain::triage::Finding;
+use solar_explain::triage::FleetFinding;
 use solar_explain::{Notice, advice};
 use solar_terminal::Terminal;
 
@@ -143,8 +143,9 @@ fn an_unprocessed_change_is_as_old_as_the_last_edit() {
 
 #[test]
 fn only_failures_silences_causes_and_warnings_need_attention() {
-    let notice =
-        |advice| vec![Finding::from(&Notice { subject: "it".to_owned(), message: "why".to_owned(), advice })];
+    let notice = |advice| {
+        vec![FleetFinding::from(&Notice { subject: "it".to_owned(), message: "why".to_owned(), advice })]
+    };
     let mut waiting = notice(advice::clock());
     waiting[0].needs_attention = false;
     let none = || Summary { targets: 1, ..Summary::default() };

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::json;
 use solar_explain::advice::Advice;
-use solar_explain::{Finding, Node, Tree, escape};
+use solar_explain::{Node, ObjectFinding, Tree, escape};
 use solar_terminal::program::as_typed;
 use solar_terminal::{Cell, Color, Terminal, age, table};
 
@@ -23,7 +23,7 @@ pub(super) fn text(tree: &Tree, advice: Option<&Advice>, terminal: Terminal, now
         return text;
     };
     let word = terminal.paint(finding.phase.into(), "Cause:");
-    let colon = if finding.reason == Finding::MISSING { "" } else { ":" };
+    let colon = if finding.reason == ObjectFinding::MISSING { "" } else { ":" };
     let cause = escape::line(&format!("{}{colon} {}", explanation.subject(), finding.message));
     let reported = explanation.reported_at().map(|time| format!("Reported {} ago.\n", age(time, now)));
     let (reported, command) = (reported.unwrap_or_default(), as_typed(command));

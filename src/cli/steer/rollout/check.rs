@@ -13,7 +13,7 @@ use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::Authors;
-use solar_pipeline::check::{Job, Outcome, Program, Prometheus, Test};
+use solar_pipeline::check::{CheckEnding, Job, Program, Prometheus, Test};
 use solar_rollout::check::{effect, known, record, refusal, spec};
 use solar_terminal::signals::Signals;
 use solar_terminal::{duration, warn};
@@ -161,14 +161,14 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, clock: &Clock) -> Res
     let link = args.link.clone().filter(|it| !it.is_empty());
     let job = Job { client, release, wanted, message: args.message.clone(), link, timeout: args.timeout };
     let (text, code) = match job.run(test, signals, || clock.wall()).await {
-        Outcome::Recorded(result, effect) => {
+        CheckEnding::Recorded(result, effect) => {
             warn_of_authors(client).await;
             (effect, u8::from(result != CheckResult::Passed))
         }
-        Outcome::NotNeeded(why) => (format!("{why}, so nothing was tested."), 0),
-        Outcome::Unfinished(why) => (format!("Nothing was recorded. {why}"), 3),
-        Outcome::Interrupted(signal) => ("Interrupted.".to_owned(), signal as u8),
-        Outcome::Stopped(why) => {
+        CheckEnding::NotNeeded(why) => (format!("{why}, so nothing was tested."), 0),
+        CheckEnding::Unfinished(why) => (format!("Nothing was recorded. {why}"), 3),
+        CheckEnding::Interrupted(signal) => ("Interrupted.".to_owned(), signal as u8),
+        CheckEnding::Stopped(why) => {
             return Err(escape::line(&format!("nothing was recorded for Release {}: {why}", job.release)));
         }
     };

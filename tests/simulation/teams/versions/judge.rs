@@ -9,7 +9,7 @@ use solar_controller::cli::dev::cluster::StoredCharts;
 use test_support::Simulation;
 
 use super::super::app::CART;
-use super::super::judge::{Apps, Verdict, commit};
+use super::super::judge::{Apps, PromisesKept, commit};
 use super::super::site::{Link, News, Site};
 use super::{FOLLOWERS, PRODUCTION};
 
@@ -130,7 +130,7 @@ impl Judge {
     }
 
     /// Judges what has happened on the site `at`.
-    pub fn hear(&mut self, sim: &Simulation, sites: &[Site], at: usize, news: &News) -> Verdict {
+    pub fn hear(&mut self, sim: &Simulation, sites: &[Site], at: usize, news: &News) -> PromisesKept {
         if at == 0 {
             self.read_history(sim, sites);
         }
@@ -171,7 +171,7 @@ impl Judge {
         Ok(())
     }
 
-    fn check(&self, site: &str, chart: &str, old: Option<&Content>, new: &Content) -> Verdict {
+    fn check(&self, site: &str, chart: &str, old: Option<&Content>, new: &Content) -> PromisesKept {
         let mut ranges = self.ranges.iter().filter(|(it, _)| *it == chart).map(|(_, range)| range);
         let Some(old) = old else { return Ok(()) };
         let is_asked_for = ranges.any(|range| !admits(range, &old.0));

@@ -20,7 +20,7 @@ pub(super) enum Relation {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum GuardDecision {
     Apply,
     /// The set has a later commit.
     Superseded,
@@ -33,8 +33,8 @@ pub(super) fn decide(
     origin: &Origin,
     relation: Option<Relation>,
     flags: &Flags,
-) -> Verdict {
-    let Some(guard) = guard else { return Verdict::Apply };
+) -> GuardDecision {
+    let Some(guard) = guard else { return GuardDecision::Apply };
     let mut refusals = Vec::new();
     if let Some(recorded) = guard.commit.as_deref().map(short) {
         let is_clean = origin.clean_commit().is_some();
@@ -46,7 +46,7 @@ pub(super) fn decide(
         }
         let why = match relation.filter(|_| !flags.allow_other_history) {
             None | Some(Relation::Contains) => None,
-            Some(Relation::Ancestor) if is_clean => return Verdict::Superseded,
+            Some(Relation::Ancestor) if is_clean => return GuardDecision::Superseded,
             Some(Relation::Ancestor) => {
                 Some("which is later than this checkout: run `git pull`, or add --allow-other-history")
             }
@@ -78,7 +78,7 @@ pub(super) fn decide(
             ));
         }
     }
-    if refusals.is_empty() { Verdict::Apply } else { Verdict::Refused(refusals) }
+    if refusals.is_empty() { GuardDecision::Apply } else { GuardDecision::Refused(refusals) }
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ use solar_fleet::Problem;
 use tokio_util::sync::CancellationToken;
 
 use self::api::Discovery;
-use self::guard::Verdict;
+use self::guard::GuardDecision;
 use self::ledger::{Ledger, locked};
 use self::manifest::Manifest;
 pub use self::origin::Origin;
@@ -111,7 +111,7 @@ pub struct Job<'a> {
 
 /// How a run has succeeded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ApplySuccess {
     /// The record has it under this number.
     Applied(u64),
     /// The set has a later commit, so nothing was written.
@@ -138,7 +138,10 @@ impl From<String> for Failure {
 }
 
 /// Applies `objects`. Their errors only count if the commit is not superseded, because an old job may no longer fit the cluster.
-pub async fn store(job: &Job<'_>, objects: Result<Vec<Object>, Vec<String>>) -> Result<Outcome, Failure> {
+pub async fn store(
+    job: &Job<'_>,
+    objects: Result<Vec<Object>, Vec<String>>,
+) -> Result<ApplySuccess, Failure> {
     for _ in 0..ATTEMPTS {
         if let Some(outcome) = Box::pin(job.attempt(objects.clone())).await? {
             return Ok(outcome);
@@ -153,20 +156,23 @@ impl Job<'_> {
     }
 
     /// Returns `None` if another run has begun first.
-    async fn attempt(&self, objects: Result<Vec<Object>, Vec<String>>) -> Result<Option<Outcome>, Failure> {
+    async fn attempt(
+        &self,
+        objects: Result<Vec<Object>, Vec<String>>,
+    ) -> Result<Option<ApplySuccess>, Failure> {
         let mut ledger = self.unless_cancelled(Ledger::when_free(self)).await??;
         let before = ledger.record.clone();
         let relation = self.origin.relation(before.commit()).await?;
         match guard::decide(self.set, before.guard.as_ref(), self.origin, relation, self.flags) {
-            Verdict::Apply => {}
-            Verdict::Refused(refusals) => return Err(Failure::Refused(refusals)),
-            Verdict::Superseded => {
+            GuardDecision::Apply => {}
+            GuardDecision::Refused(refusals) => return Err(Failure::Refused(refusals)),
+            GuardDecision::Superseded => {
                 let later = short(before.commit().unwrap_or_default());
                 (self.say)(Line::Result(format!(
                     "Set {} already has the later commit {later}, so nothing is written.",
                     self.set
                 )));
-                return Ok(Some(Outcome::Superseded));
+                return Ok(Some(ApplySuccess::Superseded));
             }
         }
         let (manifests, survey) =
@@ -191,7 +197,7 @@ impl Job<'_> {
                 "This was a dry run, so nothing was written: {}.",
                 work.summary()
             )));
-            return Ok(Some(Outcome::Checked));
+            return Ok(Some(ApplySuccess::Checked));
         }
 
         let charts = manifests.iter().filter(|it| it.object.chart.is_some());
@@ -212,7 +218,7 @@ impl Job<'_> {
             .clean_commit()
             .map_or_else(|| "the files".to_owned(), |it| format!("commit {}", short(it)));
         (self.say)(Line::Result(format!("Applied {what} to set {}: {}.", self.set, work.summary())));
-        Ok(Some(Outcome::Applied(number)))
+        Ok(Some(ApplySuccess::Applied(number)))
     }
 
     async fn read(&self, objects: Vec<Object>, record: &Record) -> Result<(Vec<Manifest>, Survey), Failure> {

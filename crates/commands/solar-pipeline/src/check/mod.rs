@@ -44,14 +44,14 @@ pub enum Test {
 
 /// What a test has found.
 #[derive(Debug)]
-struct Verdict {
+struct TestResult {
     result: CheckResult,
     message: String,
 }
 
 /// How a job has ended. The texts may contain foreign text.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum CheckEnding {
     /// This result is recorded.
     Recorded(CheckResult, String),
     /// There is nothing to test.
@@ -104,12 +104,12 @@ impl Progress {
             | Problem::Throttled(_)
             | Problem::Server { code: 500.., .. } => {}
             _ if self.patience > 0 => self.patience -= 1,
-            _ => return Halt::End(Outcome::Stopped(why)),
+            _ => return Halt::End(CheckEnding::Stopped(why)),
         }
         Halt::Wait(why)
     }
 
-    async fn pause(&mut self, halt: Halt) -> Result<(), Outcome> {
+    async fn pause(&mut self, halt: Halt) -> Result<(), CheckEnding> {
         match halt {
             Halt::Wait(why) => self.say(format!("Waiting: {why}")),
             Halt::End(outcome) => return Err(outcome),
@@ -118,8 +118,8 @@ impl Progress {
         Ok(())
     }
 
-    fn timed_out(&self) -> Outcome {
-        Outcome::Unfinished(format!("--timeout is over. {}", self.said))
+    fn timed_out(&self) -> CheckEnding {
+        CheckEnding::Unfinished(format!("--timeout is over. {}", self.said))
     }
 }
 
@@ -129,9 +129,14 @@ async fn in_time<T>(request: impl Future<Output = Result<T, Problem>>) -> Result
 
 impl Job<'_> {
     /// Runs the job, and prints its progress on standard error. The command has ended when this returns.
-    pub async fn run(&self, mut test: Test, mut signals: Signals, now: impl Fn() -> Timestamp) -> Outcome {
+    pub async fn run(
+        &self,
+        mut test: Test,
+        mut signals: Signals,
+        now: impl Fn() -> Timestamp,
+    ) -> CheckEnding {
         let work = async {
-            self.validate().map_err(|why| Outcome::Stopped(why.to_owned()))?;
+            self.validate().map_err(|why| CheckEnding::Stopped(why.to_owned()))?;
             let (began, mut progress) = (Instant::now(), Progress::default());
             let tested = timeout(self.timeout, self.test(&mut test, &mut progress)).await;
             let (check, verdict) = tested.map_err(|_| progress.timed_out())??;
@@ -140,7 +145,7 @@ impl Job<'_> {
                 while let Err(halt) = self.record(&check, &verdict, now(), &mut progress).await {
                     progress.pause(halt).await?;
                 }
-                Ok(Outcome::Recorded(verdict.result, effect(&check, verdict.result)))
+                Ok(CheckEnding::Recorded(verdict.result, effect(&check, verdict.result)))
             };
             let recorded =
                 timeout(self.timeout.saturating_sub(began.elapsed()).max(TO_RECORD), recording).await;
@@ -148,7 +153,7 @@ impl Job<'_> {
         };
         let (Ok(outcome) | Err(outcome)) = tokio::select! {
             biased;
-            signal = signals.next() => Err(Outcome::Interrupted(signal)),
+            signal = signals.next() => Err(CheckEnding::Interrupted(signal)),
             ended = Box::pin(work) => ended,
         };
         if let Test::Program(program) = &mut test {
@@ -200,7 +205,7 @@ impl Job<'_> {
         &self,
         test: &mut Test,
         progress: &mut Progress,
-    ) -> Result<(CheckReference, Verdict), Outcome> {
+    ) -> Result<(CheckReference, TestResult), CheckEnding> {
         let (mut wanted, mut has_begun) = (self.wanted.clone(), false);
         loop {
             let release = self.read(progress).await.inspect(|_| progress.patience = REFUSALS);
@@ -231,7 +236,7 @@ impl Job<'_> {
     async fn record(
         &self,
         check: &CheckReference,
-        verdict: &Verdict,
+        verdict: &TestResult,
         now: Timestamp,
         progress: &mut Progress,
     ) -> Result<(), Halt> {

@@ -9,7 +9,7 @@ use solar_api::{CheckReference, CheckResult};
 use solar_core::naming::object::ObjectName;
 use tokio::process::{Child, Command};
 
-use super::Verdict;
+use super::TestResult;
 use super::turn::{Halt, stop};
 
 /// How long a command may clean up after SIGTERM.
@@ -35,7 +35,7 @@ impl Program {
         &mut self,
         release: &ObjectName,
         check: &CheckReference,
-    ) -> Result<Verdict, Halt> {
+    ) -> Result<TestResult, Halt> {
         self.command
             .env("SOLAR_CHECK_RELEASE", release.to_string())
             .env("SOLAR_CHECK_REVISION", &check.revision)
@@ -60,8 +60,8 @@ impl Program {
     }
 }
 
-fn verdict(status: ExitStatus) -> Result<Verdict, Halt> {
-    let found = |result, code| Ok(Verdict { result, message: format!("The command exited with {code}") });
+fn verdict(status: ExitStatus) -> Result<TestResult, Halt> {
+    let found = |result, code| Ok(TestResult { result, message: format!("The command exited with {code}") });
     match status.code() {
         Some(0) => found(CheckResult::Passed, 0),
         Some(code @ ..126) => found(CheckResult::Failed, code),

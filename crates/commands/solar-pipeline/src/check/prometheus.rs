@@ -9,7 +9,7 @@ use net_settings::proxy::ProxyRules;
 use url::Url;
 
 use super::turn::Halt;
-use super::{REQUEST_TIMEOUT, Verdict, samples};
+use super::{REQUEST_TIMEOUT, TestResult, samples};
 
 /// The most bytes of a response.
 const MAX_RESPONSE: usize = 4 << 20;
@@ -96,7 +96,7 @@ impl Prometheus {
         Ok(Self { client, url, token_file: token_file.map(Into::into) })
     }
 
-    pub(super) async fn ask(&self) -> Result<Verdict, Halt> {
+    pub(super) async fn ask(&self) -> Result<TestResult, Halt> {
         let (status, body) =
             self.send().await.map_err(|why| Halt::Wait(format!("Prometheus gives no answer: {why}")))?;
         samples::verdict(status, &body)

@@ -6,14 +6,14 @@ use solar_api::CheckResult;
 use solar_core::reporting::condition::fit_text;
 use solar_core::reporting::wording::counted;
 
-use super::Verdict;
+use super::TestResult;
 use super::turn::{Halt, stop};
 
 /// The length to which foreign text is cut.
 const MAX_QUOTE: usize = 300;
 
 /// Returns the result in the response to an instant query. Only a wrong query ends the job.
-pub(super) fn verdict(status: StatusCode, body: &str) -> Result<Verdict, Halt> {
+pub(super) fn verdict(status: StatusCode, body: &str) -> Result<TestResult, Halt> {
     let wait = |why: &str| Err(Halt::Wait(format!("Prometheus {why}")));
     let body: Value = serde_json::from_str(body).unwrap_or_default();
     let error = body["error"].as_str().map(|it| format!(": {}", fit_text(it, MAX_QUOTE))).unwrap_or_default();
@@ -49,7 +49,7 @@ pub(super) fn verdict(status: StatusCode, body: &str) -> Result<Verdict, Halt> {
         let series =
             if labels.is_empty() { String::new() } else { format!(" for {{{}}}", labels.join(", ")) };
         let message = fit_text(&format!("The query returned 0{series}"), MAX_QUOTE);
-        return Ok(Verdict { result: CheckResult::Failed, message });
+        return Ok(TestResult { result: CheckResult::Failed, message });
     }
     match samples.iter().find(|(_, value)| number(value) != Some(1.0)) {
         Some((_, value)) => wait(&format!(
@@ -57,7 +57,7 @@ pub(super) fn verdict(status: StatusCode, body: &str) -> Result<Verdict, Halt> {
             fit_text(value.as_str().unwrap_or("a sample"), MAX_QUOTE)
         )),
         None if samples.is_empty() => wait("has no sample for the query"),
-        None => Ok(Verdict {
+        None => Ok(TestResult {
             result: CheckResult::Passed,
             message: format!("The query returned 1 in {}", counted(samples.len(), "sample")),
         }),

@@ -11,7 +11,7 @@ use solar_core::rollout;
 use solar_rollout::check::known;
 use solar_rollout::current_condition;
 
-use super::Outcome;
+use super::CheckEnding;
 
 pub(super) const UNSEEN: &str = "The controller has not processed the last change yet";
 
@@ -21,11 +21,11 @@ pub(super) enum Halt {
     /// That may change.
     Wait(String),
     /// The job is over.
-    End(Outcome),
+    End(CheckEnding),
 }
 
 pub(super) fn stop<T>(why: impl Into<String>) -> Result<T, Halt> {
-    Err(Halt::End(Outcome::Stopped(why.into())))
+    Err(Halt::End(CheckEnding::Stopped(why.into())))
 }
 
 /// Returns whether `found` is `wanted`. An empty text stands for any.
@@ -44,7 +44,7 @@ fn asks_for_check(condition: &Condition) -> bool {
 }
 
 fn replaced<T>(old: &str, new: &str) -> Result<T, Halt> {
-    Err(Halt::End(Outcome::Unfinished(format!("The Release has revision {new} now, not {old}"))))
+    Err(Halt::End(CheckEnding::Unfinished(format!("The Release has revision {new} now, not {old}"))))
 }
 
 /// Returns the status and its main condition, if they describe the spec, and that has `revision`, which is not withdrawn.
@@ -138,7 +138,7 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
     let is_over =
         cause.status == "True" && (state.is_some() || status.targets.is_none_or(|it| it.installing == 0));
     let (name, last) = (&wanted.name, status.checks.iter().rfind(|it| state.is_some() && is_own(&it.check)));
-    let not_needed = |why| Err(Halt::End(Outcome::NotNeeded(why)));
+    let not_needed = |why| Err(Halt::End(CheckEnding::NotNeeded(why)));
     match last.map(|it| (&it.check.revision, it.result)) {
         _ if !open.is_empty() => wait(),
         Some((revision, CheckResult::Passed)) => {
@@ -162,7 +162,7 @@ pub(super) fn still_counts(release: &Release, tested: &CheckReference) -> Result
     if status.open_checks.contains(tested) || status.rollout.is_some() && known(status).contains(tested) {
         Ok(())
     } else {
-        Err(Halt::End(Outcome::Unfinished(
+        Err(Halt::End(CheckEnding::Unfinished(
             "The Release or its stages have changed during the test".to_owned(),
         )))
     }

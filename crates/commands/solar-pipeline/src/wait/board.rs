@@ -16,7 +16,7 @@ use super::history::{Expected, Subject};
 use super::interest::{self, Rule, Way};
 use super::objects::{self, Details};
 use super::release::{self, Marks};
-use super::report::{Item, Report, Verdict};
+use super::report::{Item, Report, WaitState};
 use super::view::View;
 use crate::effect::Reach;
 
@@ -180,7 +180,7 @@ impl Board {
 
     pub fn judge(&mut self, subject: &Subject, now: Timestamp) -> Result<Report, Blind> {
         let (mut report, rules) = (Report::new(subject), interest::rules(subject));
-        if subject.verdict != Verdict::Done || subject.objects.is_empty() {
+        if subject.verdict != WaitState::Done || subject.objects.is_empty() {
             return Ok(report);
         }
         self.widen(subject, &rules);
@@ -234,7 +234,7 @@ fn add_releases(
         }
         let item: Option<Item> = release::judge(view, name, &ways, marks);
         let is_explained =
-            ways.contains(&Way::Content) || item.as_ref().is_some_and(|it| it.verdict != Verdict::Done);
+            ways.contains(&Way::Content) || item.as_ref().is_some_and(|it| it.verdict != WaitState::Done);
         report.notes.extend(release::note(view, name, marks, is_explained));
         report.items.extend(item.map(|it| (format!("Release {name}"), it)));
     }

@@ -11,7 +11,7 @@ use solar_explain::Object;
 
 use super::interest::{Way, Ways};
 use super::objects::UNPROCESSED;
-use super::report::{Item, Verdict};
+use super::report::{Item, WaitState};
 use super::view::View;
 use crate::effect::Reach;
 use crate::record::Key;
@@ -28,14 +28,14 @@ fn left<'a>(view: &View<'a>, release: &ObjectName) -> Option<&'a str> {
     found.map(|it| &*it.namespace)
 }
 
-pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, item: &mut Item) -> Verdict {
+pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, item: &mut Item) -> WaitState {
     if view.hidden.is_empty() {
-        return Verdict::Done;
+        return WaitState::Done;
     }
     let unknown = |what: &str, namespace| {
-        Verdict::Waiting(format!("{what} cannot be confirmed without {}", view.missing_right(namespace)))
+        WaitState::Waiting(format!("{what} cannot be confirmed without {}", view.missing_right(namespace)))
     };
-    let removal = left(view, name).map_or(Verdict::Done, |it| unknown("Its removal", it));
+    let removal = left(view, name).map_or(WaitState::Done, |it| unknown("Its removal", it));
     let bindings = || view.cache().release_bindings.by(&IndexKey::Release(name.clone()));
     let namespace = bindings().find_map(|it| view.hides(name, &it.target));
     let Some((namespace, release)) = namespace.zip(view.cache().releases.get(name)) else { return removal };
@@ -66,32 +66,32 @@ pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, item: &mut 
         && stages().all(|(spec, it)| it.gate.unwrap_or(spec.gate) == Gate::Rendered);
     let verdict = match (condition::find(&status.conditions, deliverable::TYPE), status.targets) {
         _ if has_stages && release.rollout_state().is_none_or(|it| it.phase != RolloutPhase::Complete) => {
-            Verdict::Done
+            WaitState::Done
         }
         (Some(hold), _) => match &*hold.reason {
             deliverable::HELD | deliverable::CHECK_FAILED | deliverable::NOT_ACCEPTED => {
-                Verdict::Failing(hold.message.clone())
+                WaitState::Failing(hold.message.clone())
             }
-            _ => Verdict::Waiting(hold.message.clone()),
+            _ => WaitState::Waiting(hold.message.clone()),
         },
         _ if summary.is_some_and(|it| it.observed_generation != Some(release.meta.generation)) => {
-            Verdict::Waiting(UNPROCESSED.to_owned())
+            WaitState::Waiting(UNPROCESSED.to_owned())
         }
-        (_, Some(counts)) if !counts_all(counts) => Verdict::Waiting(UNPROCESSED.to_owned()),
+        (_, Some(counts)) if !counts_all(counts) => WaitState::Waiting(UNPROCESSED.to_owned()),
         (_, Some(TargetCounts { failed: 1.., .. })) if may_fail => {
             unknown("An excuse for its failures", namespace)
         }
-        (_, Some(TargetCounts { failed: 1.., .. })) => Verdict::Failing(message.to_owned()),
-        _ if only_renders => Verdict::Done,
-        (_, Some(TargetCounts { installing: 1.., .. })) => Verdict::Waiting(message.to_owned()),
-        (_, Some(TargetCounts { unknown: 0, .. })) => Verdict::Done,
+        (_, Some(TargetCounts { failed: 1.., .. })) => WaitState::Failing(message.to_owned()),
+        _ if only_renders => WaitState::Done,
+        (_, Some(TargetCounts { installing: 1.., .. })) => WaitState::Waiting(message.to_owned()),
+        (_, Some(TargetCounts { unknown: 0, .. })) => WaitState::Done,
         _ => unknown("A Target that is silent, or has no report,", namespace),
     };
     verdict.and(removal)
 }
 
 /// Judges a changed ReferenceGrant by the namespaces that it `reaches`, if one cannot be read and has workloads on the Targets.
-pub(super) fn of_grant(view: &View<'_>, reaches: &[Reach]) -> Verdict {
+pub(super) fn of_grant(view: &View<'_>, reaches: &[Reach]) -> WaitState {
     let has_workloads = |namespace: &str| {
         let mut installed = view.cache().render_tasks.iter().flat_map(|it| &it.installs);
         installed.any(|it| *it.release().namespace == *namespace)
@@ -102,7 +102,7 @@ pub(super) fn of_grant(view: &View<'_>, reaches: &[Reach]) -> Verdict {
         }
         _ => None,
     });
-    unseen.map_or(Verdict::Done, |right| {
-        Verdict::Waiting(format!("Its effect cannot be confirmed without {right}"))
+    unseen.map_or(WaitState::Done, |right| {
+        WaitState::Waiting(format!("Its effect cannot be confirmed without {right}"))
     })
 }

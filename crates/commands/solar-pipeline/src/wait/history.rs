@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use solar_core::naming::object::ObjectName;
 
 use super::Which;
-use super::report::Verdict;
+use super::report::WaitState;
 use crate::effect::{Effect, Leaves};
 use crate::git::short;
 use crate::record::{Key, Progress, Record, Run, Set};
@@ -31,7 +31,7 @@ pub(super) struct Followed {
     /// The title of the last later run that has changed it.
     pub later: Option<String>,
     /// What the record alone says against a success.
-    pub verdict: Verdict,
+    pub verdict: WaitState,
 }
 
 /// All that is followed.
@@ -45,7 +45,7 @@ pub(super) struct Subject {
     pub namespaces: BTreeSet<String>,
     pub objects: BTreeMap<Key, Followed>,
     /// What the record alone says against a success.
-    pub verdict: Verdict,
+    pub verdict: WaitState,
     pub notes: Vec<String>,
 }
 
@@ -177,24 +177,24 @@ fn changes(record: &Record, own: &[&Run]) -> BTreeMap<Key, Followed> {
         followed.expected = now.clone().map_or(Expected::Gone, Expected::Manifest);
         let by = title(run);
         followed.verdict = match (after, now) {
-            _ if is_own => Verdict::Done,
+            _ if is_own => WaitState::Done,
             _ if run.progress == Progress::Begun => unfinished(run),
-            _ if now == after => Verdict::Done,
-            (None, _) => Verdict::Failed(format!("Its removal is reverted by {by}")),
-            _ if now == before => Verdict::Failed(format!("Its change is reverted by {by}")),
-            (_, None) => Verdict::Failed(format!("It is pruned by {by}")),
-            _ if record.is_by_hand(run) && !own.iter().all(|it| record.is_by_hand(it)) => Verdict::Failed(
+            _ if now == after => WaitState::Done,
+            (None, _) => WaitState::Failed(format!("Its removal is reverted by {by}")),
+            _ if now == before => WaitState::Failed(format!("Its change is reverted by {by}")),
+            (_, None) => WaitState::Failed(format!("It is pruned by {by}")),
+            _ if record.is_by_hand(run) && !own.iter().all(|it| record.is_by_hand(it)) => WaitState::Failed(
                 format!("It has content that {by} has applied by hand: merge that, or repeat the pipeline"),
             ),
-            _ => Verdict::Done,
+            _ => WaitState::Done,
         };
         followed.later = (!is_own).then_some(by);
     }
     objects
 }
 
-fn unfinished(run: &Run) -> Verdict {
-    Verdict::Waiting(format!("`apply` has not finished {}: if it has stopped, run it again", title(run)))
+fn unfinished(run: &Run) -> WaitState {
+    WaitState::Waiting(format!("`apply` has not finished {}: if it has stopped, run it again", title(run)))
 }
 
 impl Subject {
@@ -219,11 +219,11 @@ impl Subject {
         let first = *own.first().ok_or("has no such run: run `apply` again")?;
         let commit = git.commit.clone().filter(|_| !first.is_dirty);
         let verdict = match commit.as_ref().and_then(|it| reverter(record, it, &mut own)) {
-            Some(run) => Verdict::Failed(format!("It is reverted by {}", title(run))),
+            Some(run) => WaitState::Failed(format!("It is reverted by {}", title(run))),
             None => own
                 .last()
                 .filter(|it| it.progress == Progress::Begun)
-                .map_or(Verdict::Done, |it| unfinished(it)),
+                .map_or(WaitState::Done, |it| unfinished(it)),
         };
         let others = own.iter().filter(|it| commit.is_some() && it.commit != commit);
         let places = record.places.iter().filter(|it| it.group == solar_api::GROUP);

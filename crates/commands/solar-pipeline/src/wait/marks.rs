@@ -32,7 +32,7 @@ const SUSPENDED: &str = "The Target is suspended";
 
 /// Where a workload stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Standing {
+pub(super) enum WorkloadProgress {
     Installed,
     Removed,
     /// Its charts are pushed, and the cluster has never reported.
@@ -56,12 +56,12 @@ pub(super) enum Standing {
     Failed,
 }
 
-type Found = (Standing, Arc<str>);
+type Found = (WorkloadProgress, Arc<str>);
 
 /// One workload on one Target.
 #[derive(Clone, Debug)]
 pub(super) struct Mark {
-    pub standing: Standing,
+    pub standing: WorkloadProgress,
     pub why: Arc<str>,
     /// Whether the change passes the stages, so that their budgets apply.
     pub is_content: bool,
@@ -73,30 +73,34 @@ pub(super) struct Mark {
 
 fn of_delivery(delivery: &Delivery) -> Found {
     let (standing, why) = match &delivery.state {
-        State::Installed => (Standing::Installed, ""),
-        State::Rendered | State::Silent(Silence::NeverReported) => (Standing::Unconfirmed, ""),
+        State::Installed => (WorkloadProgress::Installed, ""),
+        State::Rendered | State::Silent(Silence::NeverReported) => (WorkloadProgress::Unconfirmed, ""),
         State::Silent(silence) => {
-            return (Standing::Absent, format!("The Target is silent. {silence}").into());
+            return (WorkloadProgress::Absent, format!("The Target is silent. {silence}").into());
         }
-        State::Suspended if let Some(why) = &delivery.seen.kept_failure => (Standing::Failing, &**why),
-        State::Suspended => (Standing::Absent, SUSPENDED),
-        State::Refused(why) => (Standing::Refused, &**why),
-        State::Failed(_) | State::Obstructed(_) if !delivery.is_pushed => (Standing::Pending, RENDERING),
-        State::Failed(why) if delivery.seen.is_tried => (Standing::Failed, &**why),
+        State::Suspended if let Some(why) = &delivery.seen.kept_failure => {
+            (WorkloadProgress::Failing, &**why)
+        }
+        State::Suspended => (WorkloadProgress::Absent, SUSPENDED),
+        State::Refused(why) => (WorkloadProgress::Refused, &**why),
+        State::Failed(_) | State::Obstructed(_) if !delivery.is_pushed => {
+            (WorkloadProgress::Pending, RENDERING)
+        }
+        State::Failed(why) if delivery.seen.is_tried => (WorkloadProgress::Failed, &**why),
         State::Blocked(why) | State::Stopped(why) => {
-            return (Standing::Failing, format!("It is held. {why}").into());
+            return (WorkloadProgress::Failing, format!("It is held. {why}").into());
         }
-        State::Failed(why) | State::Obstructed(why) => (Standing::Failing, &**why),
-        State::Degraded(why) => (Standing::Degraded, &**why),
-        State::Waiting(why) | State::Unhealthy(why) => (Standing::Pending, &**why),
-        State::Rendering => (Standing::Pending, RENDERING),
-        State::Installing => (Standing::Pending, INSTALLING),
+        State::Failed(why) | State::Obstructed(why) => (WorkloadProgress::Failing, &**why),
+        State::Degraded(why) => (WorkloadProgress::Degraded, &**why),
+        State::Waiting(why) | State::Unhealthy(why) => (WorkloadProgress::Pending, &**why),
+        State::Rendering => (WorkloadProgress::Pending, RENDERING),
+        State::Installing => (WorkloadProgress::Pending, INSTALLING),
     };
     (standing, why.into())
 }
 
 fn pending(why: &str) -> Found {
-    (Standing::Pending, why.into())
+    (WorkloadProgress::Pending, why.into())
 }
 
 /// Returns the marks of the affected workloads of `target`, and of the failures of the others.
@@ -155,10 +159,11 @@ impl Site<'_> {
             }
             (Some(delivery), _) => self.aside(delivery, ways.contains(&Way::Access))?,
         };
-        if standing == Standing::Absent && !self.target.suspended && self.was_silent(release) {
-            standing = Standing::LongSilent;
+        if standing == WorkloadProgress::Absent && !self.target.suspended && self.was_silent(release) {
+            standing = WorkloadProgress::LongSilent;
         }
-        let is_suspended = self.target.suspended && matches!(standing, Standing::Absent | Standing::Failing);
+        let is_suspended =
+            self.target.suspended && matches!(standing, WorkloadProgress::Absent | WorkloadProgress::Failing);
         if is_suspended {
             why = format!("{why}. To resume the Target, run `solar-controller resume {name}`").into();
         }
@@ -279,7 +284,11 @@ impl Site<'_> {
     /// Returns why the cluster lacks the last bootstrap chart, if a report shows that.
     fn lag(&self) -> Option<Found> {
         let evidence = self.evidence().filter(|it| !it.has_bootstrap())?;
-        Some(evidence.obstacle().map_or_else(|| pending(INSTALLING), |why| (Standing::Failing, why.into())))
+        Some(
+            evidence
+                .obstacle()
+                .map_or_else(|| pending(INSTALLING), |why| (WorkloadProgress::Failing, why.into())),
+        )
     }
 
     /// Returns why the state of `delivery` does not describe the change.
@@ -290,11 +299,11 @@ impl Site<'_> {
         if self.status.observed_generation < self.target.meta.generation {
             Some(pending(UNPROCESSED))
         } else if delivery.content.as_deref().zip(wanted).is_some_and(|(has, wanted)| has != wanted) {
-            Some((Standing::Absent, "The Target does not have this revision".into()))
+            Some((WorkloadProgress::Absent, "The Target does not have this revision".into()))
         } else if !ways.contains(&Way::Surroundings) || !delivery.is_pushed {
             None
         } else if self.target.suspended {
-            Some((Standing::Absent, SUSPENDED.into()))
+            Some((WorkloadProgress::Absent, SUSPENDED.into()))
         } else if self.has_work() {
             Some(pending(RENDERING))
         } else if let Some(held) = self.hold(&delivery.release) {
@@ -303,10 +312,10 @@ impl Site<'_> {
             None
         } else {
             let failure = targets::failure(&self.status.conditions).filter(|_| self.status.held.is_empty());
-            Some(
-                failure
-                    .map_or_else(|| pending(RENDERING), |it| (Standing::Failing, it.message.as_str().into())),
-            )
+            Some(failure.map_or_else(
+                || pending(RENDERING),
+                |it| (WorkloadProgress::Failing, it.message.as_str().into()),
+            ))
         }
     }
 
@@ -315,9 +324,9 @@ impl Site<'_> {
         let standing = match HoldReason::of(held) {
             HoldReason::Leaving | HoldReason::NotAccepted => return None,
             HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored | HoldReason::CheckFailed => {
-                Standing::Failing
+                WorkloadProgress::Failing
             }
-            _ => Standing::Pending,
+            _ => WorkloadProgress::Pending,
         };
         Some((standing, targets::message_of(held).into()))
     }
@@ -325,10 +334,14 @@ impl Site<'_> {
     fn arrival(&self, delivery: &Delivery, ways: &Ways) -> Found {
         let (standing, why) = of_delivery(delivery);
         match standing {
-            Standing::Installed if ways.contains(&Way::Surroundings) => self.lag().unwrap_or((standing, why)),
+            WorkloadProgress::Installed if ways.contains(&Way::Surroundings) => {
+                self.lag().unwrap_or((standing, why))
+            }
             _ if delivery.is_pushed => (standing, why),
-            Standing::Failing if self.is_hold_outdated() => pending(RENDERING),
-            Standing::Refused => self.refusal(&delivery.release).unwrap_or_else(|| pending(UNPROCESSED)),
+            WorkloadProgress::Failing if self.is_hold_outdated() => pending(RENDERING),
+            WorkloadProgress::Refused => {
+                self.refusal(&delivery.release).unwrap_or_else(|| pending(UNPROCESSED))
+            }
             _ => (standing, why),
         }
     }
@@ -350,7 +363,10 @@ impl Site<'_> {
             .iter()
             .any(|it| [accepted::UNIQUE_NAME_TAKEN, accepted::ANTI_AFFINITY].contains(&&*it.reason));
         let yields = has_rival && self.target.hold_of(release) != Some(HoldReason::NotAccepted);
-        Some((if yields { Standing::Yields } else { Standing::Refused }, targets::refusal(binding)?.into()))
+        Some((
+            if yields { WorkloadProgress::Yields } else { WorkloadProgress::Refused },
+            targets::refusal(binding)?.into(),
+        ))
     }
 
     /// Judges a workload that gets nothing new. The controller tries new credentials only with its next attempt, so their failure is
@@ -372,7 +388,7 @@ impl Site<'_> {
         match delivery.state {
             State::Rendering | State::Installing if has_new_access => Some((standing, why)),
             State::Stopped(_) if has_new_access && lacks_access() => Some(pending(&why)),
-            _ => (standing >= Standing::Failing).then_some((Standing::Unrelated, why)),
+            _ => (standing >= WorkloadProgress::Failing).then_some((WorkloadProgress::Unrelated, why)),
         }
     }
 
@@ -388,7 +404,7 @@ impl Site<'_> {
         if is_planned || entries.iter().any(|it| *it.repository == own) {
             let removal = condition::find(&self.status.conditions, removing::TYPE);
             let why = removal.map_or("Its removal is not pushed yet", |it| &it.message);
-            let suspension = self.target.suspended.then(|| (Standing::Absent, SUSPENDED.into()));
+            let suspension = self.target.suspended.then(|| (WorkloadProgress::Absent, SUSPENDED.into()));
             return suspension.or_else(|| self.hold(release)).or_else(|| Some(pending(why)));
         }
         if was_bound && self.bootstrap().is_none() && self.status.chart_url.is_some() {
@@ -402,7 +418,7 @@ impl Site<'_> {
         if let Some(heir) = entries.iter().find(|it| *it.name == workload) {
             let delivery = self.deliveries.values().find(|it| path(&it.release) == *heir.repository);
             return was_bound.then(|| match delivery.map(of_delivery).or_else(|| self.lag()) {
-                None | Some((Standing::Installed, _)) => (Standing::Removed, "".into()),
+                None | Some((WorkloadProgress::Installed, _)) => (WorkloadProgress::Removed, "".into()),
                 Some(found) => found,
             });
         }
@@ -416,10 +432,12 @@ impl Site<'_> {
             return None;
         }
         Some(match (self.contact_at(self.view.now), shown) {
-            (Contact::None | Contact::Lost(Silence::NeverReported), _) => (Standing::Unconfirmed, "".into()),
-            _ if report.is_some() && !is_open => (Standing::Removed, "".into()),
+            (Contact::None | Contact::Lost(Silence::NeverReported), _) => {
+                (WorkloadProgress::Unconfirmed, "".into())
+            }
+            _ if report.is_some() && !is_open => (WorkloadProgress::Removed, "".into()),
             (Contact::Lost(silence), _) => {
-                (Standing::Absent, format!("The Target is silent. {silence}").into())
+                (WorkloadProgress::Absent, format!("The Target is silent. {silence}").into())
             }
             // The problem may be that of its installation, so it does not prove that the removal fails.
             (_, Some(chart)) if chart.state.is_problem() => {
@@ -427,7 +445,7 @@ impl Site<'_> {
             }
             _ => self
                 .lag()
-                .filter(|it| it.0 == Standing::Failing)
+                .filter(|it| it.0 == WorkloadProgress::Failing)
                 .unwrap_or_else(|| pending("The cluster has not removed it yet")),
         })
     }

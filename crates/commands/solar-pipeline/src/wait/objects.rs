@@ -9,7 +9,7 @@ use solar_explain::{Cause, Explanation, Object};
 use solar_fleet::Raw;
 
 use super::history::{Expected, Followed};
-use super::report::Verdict;
+use super::report::WaitState;
 use super::view::View;
 use crate::effect::Leaves;
 use crate::record::Key;
@@ -62,16 +62,16 @@ pub(super) fn watched(key: &Key) -> Option<Object> {
 }
 
 /// Returns whether the cluster stores the change. Until then, its workloads say nothing about the commit.
-pub(super) fn stored(view: &View<'_>, key: &Key, followed: &Followed) -> Verdict {
-    let Some(object) = watched(key).filter(|_| followed.verdict == Verdict::Done) else {
+pub(super) fn stored(view: &View<'_>, key: &Key, followed: &Followed) -> WaitState {
+    let Some(object) = watched(key).filter(|_| followed.verdict == WaitState::Done) else {
         return followed.verdict.clone();
     };
     let (exists, details) = (view.snapshot.has(&object), view.details.get(&object));
     let is_deleted = view.snapshot.deleted.contains_key(&object);
-    let differs = |why: &str| Verdict::Failing(format!("{why}: run `apply` again"));
+    let differs = |why: &str| WaitState::Failing(format!("{why}: run `apply` again"));
     match &followed.expected {
         Expected::Gone if exists && !is_deleted => differs("It was pruned, but exists"),
-        Expected::Gone => Verdict::Done,
+        Expected::Gone => WaitState::Done,
         _ if !exists => differs("It does not exist"),
         _ if is_deleted => differs("It is being deleted"),
         Expected::Manifest(hash) if details.and_then(|it| it.manifest.as_ref()) != Some(hash) => {
@@ -79,28 +79,28 @@ pub(super) fn stored(view: &View<'_>, key: &Key, followed: &Followed) -> Verdict
         }
         _ => match followed.later.as_ref().zip(details) {
             Some((by, now)) if followed.earlier.are_back_in(&now.leaves) => {
-                Verdict::Failed(format!("Its change is reverted by {by}, or a commit before that"))
+                WaitState::Failed(format!("Its change is reverted by {by}, or a commit before that"))
             }
             None if details.is_some_and(|now| followed.earlier.are_back_in(&now.leaves))
                 && object.kind == "Target" =>
             {
-                Verdict::Failing(
+                WaitState::Failing(
                     "Its change was taken back on the cluster: run `apply --overwrite`".to_owned(),
                 )
             }
-            _ => Verdict::Done,
+            _ => WaitState::Done,
         },
     }
 }
 
 /// Returns what a changed object says about itself. Its workloads have results of their own.
-pub(super) fn processed(view: &View<'_>, object: &Object) -> Verdict {
+pub(super) fn processed(view: &View<'_>, object: &Object) -> WaitState {
     if let Some(drift) = view.details.get(object).and_then(Details::drift) {
-        return Verdict::Failed(drift);
+        return WaitState::Failed(drift);
     }
-    let Some(found) = view.snapshot.explain(object) else { return Verdict::Done };
+    let Some(found) = view.snapshot.explain(object) else { return WaitState::Done };
     if view.snapshot.deleted.contains_key(object) || found.cause == Cause::Unprocessed {
-        return Verdict::Waiting(found.message);
+        return WaitState::Waiting(found.message);
     }
     let is_own = match object.kind {
         _ if view.cache().unreadable.get(object.kind, &object.name).is_some() => true,
@@ -111,14 +111,14 @@ pub(super) fn processed(view: &View<'_>, object: &Object) -> Verdict {
         "Release" => false,
         _ => true,
     };
-    if is_own { of_explanation(found) } else { Verdict::Done }
+    if is_own { of_explanation(found) } else { WaitState::Done }
 }
 
-fn of_explanation(found: Explanation) -> Verdict {
+fn of_explanation(found: Explanation) -> WaitState {
     let phase = found.condition.as_ref().map(|it| Phase::of(found.object().kind, it));
     match phase {
-        Some(Phase::Ready) => Verdict::Done,
-        _ if found.is_broken() => Verdict::Failing(found.message),
-        _ => Verdict::Waiting(found.message),
+        Some(Phase::Ready) => WaitState::Done,
+        _ if found.is_broken() => WaitState::Failing(found.message),
+        _ => WaitState::Waiting(found.message),
     }
 }

@@ -19,9 +19,9 @@ use solar_explain::Object;
 
 use super::hidden;
 use super::interest::{Way, Ways, is_affected};
-use super::marks::{Mark, Standing};
+use super::marks::{Mark, WorkloadProgress};
 use super::objects::{Details, UNPROCESSED};
-use super::report::{Item, Tally, Verdict};
+use super::report::{Item, Tally, WaitState};
 use super::view::View;
 
 pub(super) type Marks = BTreeMap<ObjectName, Mark>;
@@ -31,39 +31,39 @@ fn describe(condition: &Condition) -> String {
 }
 
 /// Returns whether the controller has a version, valid fields and a Profile for the spec of `release`.
-fn prepared(view: &View<'_>, release: &CachedRelease) -> Verdict {
+fn prepared(view: &View<'_>, release: &CachedRelease) -> WaitState {
     let conditions = release.conditions();
     let types =
         [component_version_resolved::TYPE, values_valid::TYPE, settings_valid::TYPE, targets_bound::TYPE];
     let wrong = conditions.iter().filter(|it| types.contains(&&*it.type_) && it.status != "True");
     let verdicts = wrong.map(|it| match &*it.reason {
-        component_version_resolved::LOOKING_UP | targets_bound::PENDING => Verdict::Waiting(describe(it)),
+        component_version_resolved::LOOKING_UP | targets_bound::PENDING => WaitState::Waiting(describe(it)),
         component_version_resolved::NOT_FOUND if view.wanted(release).is_some() => {
-            Verdict::Waiting(describe(it))
+            WaitState::Waiting(describe(it))
         }
         _ if [values_valid::TYPE, settings_valid::TYPE].contains(&&*it.type_) => {
-            Verdict::Failed(describe(it))
+            WaitState::Failed(describe(it))
         }
-        _ => Verdict::Failing(describe(it)),
+        _ => WaitState::Failing(describe(it)),
     });
     let selector = shorthand::stored_profile(view.cache(), &release.meta.name).map(|it| &it.selector);
     let is_behind = selector != release.selector.as_deref();
     verdicts
-        .chain(is_behind.then(|| Verdict::Waiting(UNPROCESSED.to_owned())))
-        .fold(Verdict::Done, Verdict::and)
+        .chain(is_behind.then(|| WaitState::Waiting(UNPROCESSED.to_owned())))
+        .fold(WaitState::Done, WaitState::and)
 }
 
 /// Returns whether the content in the spec of `release` has passed its stages.
-fn rolled_out(view: &View<'_>, release: &CachedRelease) -> Verdict {
-    let Some(own) = &release.rollout else { return Verdict::Done };
-    let (conditions, unseen) = (release.conditions(), Verdict::Waiting(UNPROCESSED.to_owned()));
+fn rolled_out(view: &View<'_>, release: &CachedRelease) -> WaitState {
+    let Some(own) = &release.rollout else { return WaitState::Done };
+    let (conditions, unseen) = (release.conditions(), WaitState::Waiting(UNPROCESSED.to_owned()));
     let Some(found) = condition::find(&conditions, rolled_out::TYPE).filter(|_| !release.is_undecided) else {
         return unseen;
     };
     let why = describe(found);
     let state = match (&*found.reason, &own.state) {
-        (rolled_out::INVALID | rolled_out::REVISION_NOT_STORED, _) => return Verdict::Failing(why),
-        (_, None) => return Verdict::Waiting(why),
+        (rolled_out::INVALID | rolled_out::REVISION_NOT_STORED, _) => return WaitState::Failing(why),
+        (_, None) => return WaitState::Waiting(why),
         (_, Some(state)) => state,
     };
     // Neither an edit of the ComponentVersion nor an undo changes the generation.
@@ -73,12 +73,12 @@ fn rolled_out(view: &View<'_>, release: &CachedRelease) -> Verdict {
         return unseen;
     }
     match state.stall.as_ref().map(|it| &*it.reason) {
-        _ if found.status == "True" => Verdict::Done,
-        _ if rollout::withdrawal(state, &state.revision).is_some() => Verdict::Failed(why),
-        _ if !STALLED.contains(&&*found.reason) => Verdict::Waiting(why),
-        Some(Stall::SILENT) => Verdict::Waiting(why),
-        Some(Stall::FAILED) | None => Verdict::Failed(why),
-        Some(_) => Verdict::Failing(why),
+        _ if found.status == "True" => WaitState::Done,
+        _ if rollout::withdrawal(state, &state.revision).is_some() => WaitState::Failed(why),
+        _ if !STALLED.contains(&&*found.reason) => WaitState::Waiting(why),
+        Some(Stall::SILENT) => WaitState::Waiting(why),
+        Some(Stall::FAILED) | None => WaitState::Failed(why),
+        Some(_) => WaitState::Failing(why),
     }
 }
 
@@ -95,15 +95,15 @@ fn excuses<'a>(
     let skips = spec.skips.iter().filter(|it| it.revision == state.revision);
     let skipped: Vec<_> = skips.map(|it| rollout::target_name(&it.target, &name.namespace)).collect();
     let (mut excused, mut claims) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
-    for (target, mark) in marks.iter().filter(|(_, it)| it.standing >= Standing::LongSilent) {
+    for (target, mark) in marks.iter().filter(|(_, it)| it.standing >= WorkloadProgress::LongSilent) {
         let at = stage_of(target)?;
         let gate = spec.stages.get(at).and_then(|it| it.gate).unwrap_or(spec.gate);
         if mark.is_content && skipped.contains(target) {
             excused.insert(target, "a skip");
         } else if gate == Gate::Rendered && mark.is_rendered {
             excused.insert(target, "gate: Rendered");
-        } else if mark.is_content && mark.standing != Standing::Pending {
-            claims.entry((at, mark.standing <= Standing::Absent)).or_default().push(target);
+        } else if mark.is_content && mark.standing != WorkloadProgress::Pending {
+            claims.entry((at, mark.standing <= WorkloadProgress::Absent)).or_default().push(target);
         }
     }
     for ((at, is_silent), targets) in claims {
@@ -111,7 +111,10 @@ fn excuses<'a>(
         let (field, budget) =
             if is_silent { ("maxSilent", &stage.max_silent) } else { ("maxFailed", &stage.max_failed) };
         let changed = marks.iter().filter(|(_, it)| {
-            !matches!(it.standing, Standing::Yields | Standing::Refused | Standing::Unrelated)
+            !matches!(
+                it.standing,
+                WorkloadProgress::Yields | WorkloadProgress::Refused | WorkloadProgress::Unrelated
+            )
         });
         let total = changed.filter(|(target, _)| stage_of(target) == Some(at)).count();
         if budget.as_ref().and_then(Share::parse).is_some_and(|it| targets.len() <= it.of(total)) {
@@ -122,27 +125,27 @@ fn excuses<'a>(
 }
 
 /// Returns the fault that keeps a changed Release from Targets, if its marks do not show one.
-fn reached(view: &View<'_>, release: &CachedRelease, marks: &Marks) -> Verdict {
+fn reached(view: &View<'_>, release: &CachedRelease, marks: &Marks) -> WaitState {
     let (cache, key) = (view.cache(), IndexKey::Release(release.meta.name.clone()));
-    let refused = marks.values().find(|it| it.standing == Standing::Refused);
+    let refused = marks.values().find(|it| it.standing == WorkloadProgress::Refused);
     let conditions = release.conditions();
     let mistake =
         conditions.iter().find(|it| it.type_ == deliverable::TYPE && it.reason == deliverable::NOT_ACCEPTED);
     if let Some(mistake) = mistake.filter(|_| refused.is_some()) {
-        return Verdict::Failing(describe(mistake));
+        return WaitState::Failing(describe(mistake));
     }
     let Some(first) = cache.release_bindings.by(&key).next() else {
         return unbound(view, &release.meta.name);
     };
-    let is_lost = marks.values().all(|it| it.standing == Standing::Refused)
+    let is_lost = marks.values().all(|it| it.standing == WorkloadProgress::Refused)
         && cache.release_bindings.by(&key).all(|it| it.is_refused());
     targets::refusal(first)
         .filter(|_| is_lost)
-        .map_or(Verdict::Done, |why| Verdict::Failing(format!("It reaches no Target: {why}")))
+        .map_or(WaitState::Done, |why| WaitState::Failing(format!("It reaches no Target: {why}")))
 }
 
 /// Judges a Release without a binding. A selector may be meant for Targets that come later, so matching none is no fault.
-fn unbound(view: &View<'_>, release: &ObjectName) -> Verdict {
+fn unbound(view: &View<'_>, release: &ObjectName) -> WaitState {
     let (cache, key) = (view.cache(), IndexKey::Release(release.clone()));
     let is_granted = |target: &CachedTarget| {
         grant::allowed(cache, "Profile", &release.namespace, "Target", &target.meta.name.namespace)
@@ -151,7 +154,7 @@ fn unbound(view: &View<'_>, release: &ObjectName) -> Verdict {
         |target: &CachedTarget| cache.profiles.by(&key).any(|it| profile::selects(it, Some(target)));
     if let Some(target) = cache.targets.iter().find(|it| is_selected(it) && !is_granted(it)) {
         let name = &target.meta.name;
-        return Verdict::Failing(format!(
+        return WaitState::Failing(format!(
             "It reaches no Target: it selects Target {name}, but namespace {} has no ReferenceGrant for it",
             name.namespace
         ));
@@ -160,7 +163,7 @@ fn unbound(view: &View<'_>, release: &ObjectName) -> Verdict {
     let may_be_elsewhere = cache.profiles.count(&key) > 0 && !cache.targets.iter().any(|it| is_granted(it));
     let why =
         "No Target is bound to it yet: compare its selector with the Targets, and check their ReferenceGrant";
-    if may_be_elsewhere { Verdict::Waiting(why.to_owned()) } else { Verdict::Done }
+    if may_be_elsewhere { WaitState::Waiting(why.to_owned()) } else { WaitState::Done }
 }
 
 /// Sorts the Targets into `item`, and returns the worst result. While the rollout `is_open`, it decides what a failure means.
@@ -170,8 +173,8 @@ fn count(
     excused: &BTreeMap<&ObjectName, &str>,
     is_open: bool,
     has_stages: bool,
-) -> Verdict {
-    let is_confirmed = marks.values().any(|it| it.standing <= Standing::Removed);
+) -> WaitState {
+    let is_confirmed = marks.values().any(|it| it.standing <= WorkloadProgress::Removed);
     let mut worst: Option<(&ObjectName, &Mark)> = None;
     for (target, mark) in marks {
         let excuse = excused.get(target).map(|field| {
@@ -179,15 +182,15 @@ fn count(
         });
         let (tally, why) = match mark.standing {
             _ if let Some(excuse) = excuse.as_deref() => (Tally::Excused, excuse),
-            Standing::Installed => (Tally::Installed, ""),
-            Standing::Removed => (Tally::Removed, ""),
-            Standing::Unconfirmed => (Tally::NotConfirmed, "The cluster has never reported"),
-            Standing::LongSilent if is_confirmed && !(has_stages && mark.is_content) => {
+            WorkloadProgress::Installed => (Tally::Installed, ""),
+            WorkloadProgress::Removed => (Tally::Removed, ""),
+            WorkloadProgress::Unconfirmed => (Tally::NotConfirmed, "The cluster has never reported"),
+            WorkloadProgress::LongSilent if is_confirmed && !(has_stages && mark.is_content) => {
                 (Tally::NotConfirmed, "The cluster was already silent")
             }
-            Standing::Yields | Standing::Refused => (Tally::NotAccepted, &*mark.why),
-            Standing::Unrelated => continue,
-            Standing::Failing | Standing::Failed => (Tally::Failed, &*mark.why),
+            WorkloadProgress::Yields | WorkloadProgress::Refused => (Tally::NotAccepted, &*mark.why),
+            WorkloadProgress::Unrelated => continue,
+            WorkloadProgress::Failing | WorkloadProgress::Failed => (Tally::Failed, &*mark.why),
             _ => (Tally::Waiting, &*mark.why),
         };
         item.add(tally, target, why);
@@ -198,12 +201,12 @@ fn count(
             worst = Some((target, mark));
         }
     }
-    worst.map_or(Verdict::Done, |(target, mark)| {
+    worst.map_or(WaitState::Done, |(target, mark)| {
         let why = format!("On Target {target}: {}", mark.why);
         match mark.standing {
-            Standing::Failed => Verdict::Failed(why),
-            Standing::Failing => Verdict::Failing(why),
-            _ => Verdict::Waiting(why),
+            WorkloadProgress::Failed => WaitState::Failed(why),
+            WorkloadProgress::Failing => WaitState::Failing(why),
+            _ => WaitState::Waiting(why),
         }
     })
 }
@@ -212,8 +215,11 @@ fn count(
 pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, marks: &Marks) -> Option<Item> {
     let is_direct = ways.contains(&Way::Content) || ways.contains(&Way::Binding);
     let (object, mut item) = (Object::new("Release", name), Item::default());
-    let unseen = if is_affected(ways) { hidden::judge(view, name, ways, &mut item) } else { Verdict::Done };
-    if !is_direct && unseen == Verdict::Done && marks.values().all(|it| it.standing == Standing::Unrelated) {
+    let unseen = if is_affected(ways) { hidden::judge(view, name, ways, &mut item) } else { WaitState::Done };
+    if !is_direct
+        && unseen == WaitState::Done
+        && marks.values().all(|it| it.standing == WorkloadProgress::Unrelated)
+    {
         return None;
     }
     let Some(release) = view.cache().releases.get(name).filter(|it| !it.meta.terminating) else {
@@ -221,28 +227,28 @@ pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, marks: &Mar
         return Some(item);
     };
     let ready = match prepared(view, release) {
-        _ if view.is_unprocessed("Release", name) => Verdict::Waiting(UNPROCESSED.to_owned()),
+        _ if view.is_unprocessed("Release", name) => WaitState::Waiting(UNPROCESSED.to_owned()),
         verdict if is_direct => verdict,
-        _ => Verdict::Done,
+        _ => WaitState::Done,
     };
-    if ready != Verdict::Done {
+    if ready != WaitState::Done {
         return Some(Item::from(ready));
     }
     let is_first = release.rollout_state().is_none_or(|it| it.stable.is_empty());
     let stages = if ways.contains(&Way::Content) || is_direct && is_first {
         rolled_out(view, release)
     } else {
-        Verdict::Done
+        WaitState::Done
     };
-    let excused = excuses(view, release, marks).filter(|_| stages == Verdict::Done).unwrap_or_default();
-    let on_targets = count(&mut item, marks, &excused, stages != Verdict::Done, release.rollout.is_some());
+    let excused = excuses(view, release, marks).filter(|_| stages == WaitState::Done).unwrap_or_default();
+    let on_targets = count(&mut item, marks, &excused, stages != WaitState::Done, release.rollout.is_some());
     item.is_untested = release.rollout.is_none()
-        && marks.values().any(|it| it.is_content && it.standing == Standing::Installed);
-    let is_running = is_direct || marks.values().any(|it| it.standing == Standing::Installed);
+        && marks.values().any(|it| it.is_content && it.standing == WorkloadProgress::Installed);
+    let is_running = is_direct || marks.values().any(|it| it.standing == WorkloadProgress::Installed);
     let drift = view.details.get(&object).and_then(Details::drift).filter(|_| is_running);
-    let reach = if is_direct { reached(view, release, marks) } else { Verdict::Done };
+    let reach = if is_direct { reached(view, release, marks) } else { WaitState::Done };
     item.verdict =
-        drift.map_or(Verdict::Done, Verdict::Failed).and(stages).and(on_targets).and(reach).and(unseen);
+        drift.map_or(WaitState::Done, WaitState::Failed).and(stages).and(on_targets).and(reach).and(unseen);
     Some(item)
 }
 
@@ -253,7 +259,7 @@ pub(super) fn note(
     marks: &Marks,
     has_new_content: bool,
 ) -> Option<String> {
-    let failure = marks.iter().find(|(_, it)| it.standing == Standing::Unrelated);
+    let failure = marks.iter().find(|(_, it)| it.standing == WorkloadProgress::Unrelated);
     let on_target = failure.map(|(target, it)| format!("on Target {target}: {}", it.why));
     let own = || {
         let found = view.snapshot.explain(&Object::new("Release", name))?;
@@ -268,7 +274,9 @@ mod tests {
 
     #[test]
     fn the_worst_target_decides_unless_it_was_already_silent_or_the_rollout_is_open() {
-        use Standing::{Absent, Failed, Failing, Installed, LongSilent, Pending, Unconfirmed, Unrelated};
+        use WorkloadProgress::{
+            Absent, Failed, Failing, Installed, LongSilent, Pending, Unconfirmed, Unrelated,
+        };
         for (standings, rollout, expected) in [
             ([Installed, Unrelated], "", "Done"),
             ([Unconfirmed, Unconfirmed], "", "Done"),

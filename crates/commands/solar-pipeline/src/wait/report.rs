@@ -43,7 +43,7 @@ impl Format {
 
 /// How far something has come, and why not further.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum WaitState {
     #[default]
     Done,
     Waiting(String),
@@ -52,7 +52,7 @@ pub(super) enum Verdict {
     Failed(String),
 }
 
-impl Verdict {
+impl WaitState {
     /// Returns the worse one, or `self` if they are alike.
     pub fn and(self, other: Self) -> Self {
         if other.rank() > self.rank() { other } else { self }
@@ -114,7 +114,7 @@ impl Tally {
 /// The result of one object.
 #[derive(Debug, Default)]
 pub(super) struct Item {
-    pub verdict: Verdict,
+    pub verdict: WaitState,
     /// What the status of a Release says, if that stands in for Targets that cannot be read.
     pub status: Option<String>,
     /// Whether a cluster has installed new content that no stage has tested.
@@ -124,8 +124,8 @@ pub(super) struct Item {
     named: BTreeMap<Tally, BTreeMap<String, Vec<String>>>,
 }
 
-impl From<Verdict> for Item {
-    fn from(verdict: Verdict) -> Self {
+impl From<WaitState> for Item {
+    fn from(verdict: WaitState) -> Self {
         Self { verdict, ..Self::default() }
     }
 }
@@ -142,7 +142,7 @@ impl Item {
         let mut counts: Vec<_> =
             self.counts.iter().map(|(it, count)| format!("{} {}", grouped(*count), it.words())).collect();
         counts.extend(self.status.as_ref().map(|it| format!("by its status: {it}")));
-        if counts.is_empty() && self.verdict == Verdict::Done {
+        if counts.is_empty() && self.verdict == WaitState::Done {
             counts.push("no Target is affected".to_owned());
         }
         let counts = if counts.is_empty() { String::new() } else { format!(" ({})", counts.join(", ")) };
@@ -170,7 +170,7 @@ pub struct Report {
     pub(super) title: String,
     pub(super) commit: Option<String>,
     /// The part of the result that concerns no single object.
-    pub(super) own: Verdict,
+    pub(super) own: WaitState,
     /// The followed Releases, and the other objects that are not done.
     pub(super) items: BTreeMap<String, Item>,
     pub(super) notes: Vec<String>,
@@ -188,24 +188,24 @@ impl Report {
         }
     }
 
-    pub(super) fn note_verdict(&mut self, object: &impl Display, verdict: Verdict) {
-        if verdict != Verdict::Done {
+    pub(super) fn note_verdict(&mut self, object: &impl Display, verdict: WaitState) {
+        if verdict != WaitState::Done {
             let item = self.items.entry(object.to_string()).or_default();
             item.verdict = std::mem::take(&mut item.verdict).and(verdict);
         }
     }
 
-    pub(super) fn verdict(&self) -> Verdict {
-        self.items.values().map(|it| it.verdict.clone()).fold(self.own.clone(), Verdict::and)
+    pub(super) fn verdict(&self) -> WaitState {
+        self.items.values().map(|it| it.verdict.clone()).fold(self.own.clone(), WaitState::and)
     }
 
     /// Turns each result that rests on a status, which may be behind, into a wait.
     pub(super) fn in_doubt(mut self) -> Self {
         for item in self.items.values_mut() {
             item.verdict = match std::mem::take(&mut item.verdict) {
-                Verdict::Failing(why) => Verdict::Waiting(why),
-                Verdict::Done if item.status.is_some() => {
-                    Verdict::Waiting("Its status may still be behind".to_owned())
+                WaitState::Failing(why) => WaitState::Waiting(why),
+                WaitState::Done if item.status.is_some() => {
+                    WaitState::Waiting("Its status may still be behind".to_owned())
                 }
                 verdict => verdict,
             };
@@ -230,7 +230,7 @@ impl Report {
 
     /// Returns a line for each of the first objects that are not done.
     pub fn progress(&self) -> Vec<String> {
-        let open = self.items.iter().filter(|(_, it)| it.verdict != Verdict::Done).take(MAX_NAMED);
+        let open = self.items.iter().filter(|(_, it)| it.verdict != WaitState::Done).take(MAX_NAMED);
         let lines = open.map(|(object, it)| {
             format!("{}. {}", it.lines(object)[0], it.verdict.message().unwrap_or_default())
         });

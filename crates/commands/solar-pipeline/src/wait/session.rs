@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 use super::Which;
 use super::board::{Blind, Board};
 use super::history::Subject;
-use super::report::{Report, Verdict};
+use super::report::{Report, WaitState};
 use crate::record::{Record, Set};
 
 /// The shortest time for which events are collected.
@@ -165,7 +165,7 @@ impl<'a> Session<'a> {
             Blind::Reading => "The objects are being read".to_owned(),
             Blind::Outage(why) | Blind::Refused(why) => format!("Nothing is known now: {why}"),
         };
-        Report { own: Verdict::Waiting(why), ..Report::new(&self.subject) }
+        Report { own: WaitState::Waiting(why), ..Report::new(&self.subject) }
     }
 }
 
@@ -174,12 +174,12 @@ fn ending(judged: Result<&Report, &Blind>) -> Option<(u8, Duration)> {
     match judged {
         Err(blind) => matches!(blind, Blind::Refused(_)).then_some((2, DOUBT)),
         Ok(report) => match report.verdict() {
-            Verdict::Done if report.items.values().any(|it| it.status.is_some()) => Some((0, DOUBT)),
-            Verdict::Done if report.items.values().any(|it| it.is_untested) => Some((0, PROBATION)),
-            Verdict::Done => Some((0, SETTLE)),
-            Verdict::Waiting(_) => None,
-            Verdict::Failing(_) => Some((1, DOUBT)),
-            Verdict::Failed(_) => Some((1, SETTLE)),
+            WaitState::Done if report.items.values().any(|it| it.status.is_some()) => Some((0, DOUBT)),
+            WaitState::Done if report.items.values().any(|it| it.is_untested) => Some((0, PROBATION)),
+            WaitState::Done => Some((0, SETTLE)),
+            WaitState::Waiting(_) => None,
+            WaitState::Failing(_) => Some((1, DOUBT)),
+            WaitState::Failed(_) => Some((1, SETTLE)),
         },
     }
 }

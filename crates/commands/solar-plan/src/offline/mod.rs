@@ -17,8 +17,8 @@ use self::edits::Edits;
 use self::states::States;
 use super::manifests::{self, Manifest};
 use super::report::Report;
-use super::world::{Mistake, Outcome, World};
-use super::{Finding, Plan, Request, as_one_error, changes, displaced, folders, render};
+use super::world::{Installations, Mistake, World};
+use super::{FailOn, Plan, Request, as_one_error, changes, displaced, folders, render};
 
 /// The namespace of objects that name none, as for kubectl without a context.
 const DEFAULT_NAMESPACE: &str = "default";
@@ -65,7 +65,7 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     let mistakes: Vec<_> = mistakes.filter(|it| !known.contains(it) && !assumed.may_explain(it)).collect();
     report
         .likely
-        .extend(mistakes.iter().any(|it| matches!(it, Mistake::Unserved(_))).then_some(Finding::Hold));
+        .extend(mistakes.iter().any(|it| matches!(it, Mistake::Unserved(_))).then_some(FailOn::Hold));
     report.warnings.extend(mistakes.into_iter().map(Mistake::into_sentence));
     report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
     report.notes = world.doctors_findings(&edits.changed.iter().collect::<Vec<_>>());
@@ -90,7 +90,7 @@ fn apply(
     is_server_side: bool,
     now: Timestamp,
     report: &mut Report,
-) -> Result<Outcome, String> {
+) -> Result<Installations, String> {
     for (kind, name) in edits.deleted.keys() {
         world.delete(kind, name);
     }

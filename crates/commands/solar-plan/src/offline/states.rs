@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use solar_build::{Commit, Object, Outcome, Sources};
+use solar_build::{BuildResult, Commit, Object, Sources};
 use tokio_util::sync::CancellationToken;
 
 use crate::{Place, Request};
@@ -25,11 +25,16 @@ fn is_standard_input(path: &Path) -> bool {
     path == Path::new("-")
 }
 
-fn build(request: &Request<'_>, paths: &[PathBuf], place: Place<'_>, cancel: &CancellationToken) -> Outcome {
+fn build(
+    request: &Request<'_>,
+    paths: &[PathBuf],
+    place: Place<'_>,
+    cancel: &CancellationToken,
+) -> BuildResult {
     let sources = match Sources::list(paths, request.recursive) {
         Ok(sources) => sources,
         Err(why) => {
-            return Outcome {
+            return BuildResult {
                 objects: Err(vec![why]),
                 warnings: Vec::new(),
                 root: None,
@@ -96,12 +101,12 @@ impl States {
 
 /// The earlier state, and what is to be said about the choice of it.
 struct Earlier {
-    outcome: Outcome,
+    outcome: BuildResult,
     warnings: Vec<String>,
     doubts: Vec<String>,
 }
 
-fn of_files(request: &Request<'_>, cancel: &CancellationToken) -> Result<Outcome, Vec<String>> {
+fn of_files(request: &Request<'_>, cancel: &CancellationToken) -> Result<BuildResult, Vec<String>> {
     if let Some(missing) = request.from.iter().find(|it| !it.exists() && !is_standard_input(it)) {
         return Err(vec![format!("--from: {} does not exist", missing.display())]);
     }
@@ -141,7 +146,8 @@ fn of_commit(
         earlier.extend(copy.exists().then_some(copy));
     }
     let place = Place { root: Some(commit.top()), commit: Some(&commit), ..Place::default() };
-    let Outcome { objects, warnings: of_build, root, read: files } = build(request, &earlier, place, cancel);
+    let BuildResult { objects, warnings: of_build, root, read: files } =
+        build(request, &earlier, place, cancel);
     let shorten = |texts: Vec<String>| texts.iter().map(|it| commit.shorten(it)).collect::<Vec<_>>();
     let mut objects = objects.map_err(shorten);
     objects.iter_mut().flatten().for_each(|it| it.file = commit.shorten(&it.file));
@@ -160,7 +166,7 @@ fn of_commit(
         ));
     }
     Ok(Earlier {
-        outcome: Outcome { objects, warnings: shorten(of_build), root, read: files },
+        outcome: BuildResult { objects, warnings: shorten(of_build), root, read: files },
         warnings,
         doubts,
     })

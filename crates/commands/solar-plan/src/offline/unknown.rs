@@ -8,25 +8,30 @@ use solar_explain::escape;
 
 use super::edits::Edits;
 use super::elsewhere::referred;
-use crate::Finding;
+use crate::FailOn;
 use crate::folders::name_of;
 use crate::manifests::Manifest;
 use crate::report::Report;
-use crate::world::Outcome;
+use crate::world::Installations;
 
 /// Adds a doubt for each of the `edits` that may change more than the earlier and the new outcome show. `all` are the new
 /// manifests.
-pub(super) fn effects(edits: &Edits<'_>, outcomes: [&Outcome; 2], all: &[Manifest], report: &mut Report) {
+pub(super) fn effects(
+    edits: &Edits<'_>,
+    outcomes: [&Installations; 2],
+    all: &[Manifest],
+    report: &mut Report,
+) {
     report.doubts.extend(edits.changed.iter().filter_map(|it| doubt(it, "is new or edited", outcomes, all)));
     for manifest in edits.deleted.values() {
         if let Some(doubt) = doubt(manifest, "is deleted", outcomes, all) {
-            report.likely.extend(binds(manifest).then_some(Finding::Uninstall));
+            report.likely.extend(binds(manifest).then_some(FailOn::Uninstall));
             report.doubts.push(doubt);
         }
     }
 }
 
-fn doubt(edited: &Manifest, event: &str, outcomes: [&Outcome; 2], all: &[Manifest]) -> Option<String> {
+fn doubt(edited: &Manifest, event: &str, outcomes: [&Installations; 2], all: &[Manifest]) -> Option<String> {
     let Manifest { kind, name, .. } = edited;
     let is_bound = |release: &ObjectName| {
         let mut targets = outcomes.iter().flat_map(|it| it.targets.values());
@@ -73,7 +78,7 @@ pub(super) fn other_kinds(old: &[Object], new: &[Object], namespace: &str, repor
     });
     for (kind, name) in old.difference(&new) {
         if kind == "Namespace" {
-            report.likely.push(Finding::Uninstall);
+            report.likely.push(FailOn::Uninstall);
             report.doubts.push(escape::line(&format!(
                 "Namespace {} is deleted from the management cluster, with all Releases and Targets in it",
                 name.name

@@ -23,10 +23,10 @@ pub use self::revisions::of_revisions;
 use super::Rendering;
 use super::changes::{Action, Groups};
 use super::workloads::Workload;
-use super::world::{Outcome, TargetOutcome};
+use super::world::{Installations, TargetOutcome};
 
 /// Returns a job for each workload in `groups` whose objects may change.
-pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Job> {
+pub(super) fn jobs(groups: &Groups, before: &Installations, after: &Installations) -> Vec<Job> {
     let (mut jobs, mut residents) = (Vec::new(), Residents::of(groups, before));
     let mut earlier = BTreeMap::new();
     for (change, targets) in groups {
@@ -67,7 +67,7 @@ pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Jo
 }
 
 /// Returns how the Targets run `release`.
-fn sides_of(release: &ObjectName, outcome: &Outcome) -> Vec<Side> {
+fn sides_of(release: &ObjectName, outcome: &Installations) -> Vec<Side> {
     let all = outcome.targets.values().flat_map(TargetOutcome::running);
     all.filter(|it| it.release == *release).map(Workload::side).collect()
 }

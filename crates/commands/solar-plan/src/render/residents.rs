@@ -8,10 +8,10 @@ use solar_review::{Resident, Stay};
 
 use crate::changes::{Action, Groups};
 use crate::workloads::Workload;
-use crate::world::{Outcome, TargetOutcome};
+use crate::world::{Installations, TargetOutcome};
 
 pub(super) struct Residents<'a> {
-    before: &'a Outcome,
+    before: &'a Installations,
     /// What happens to each workload that changes, by Target and unique name.
     changed: BTreeMap<(&'a str, &'a str), Action>,
     /// The names of the Releases.
@@ -21,7 +21,7 @@ pub(super) struct Residents<'a> {
 }
 
 impl<'a> Residents<'a> {
-    pub fn of(groups: &'a Groups, before: &'a Outcome) -> Self {
+    pub fn of(groups: &'a Groups, before: &'a Installations) -> Self {
         let mut changed = BTreeMap::new();
         for (change, targets) in groups {
             if !matches!(change.action, Action::Blocked | Action::Unblocked) {

@@ -10,7 +10,7 @@ use solar_core::release::shorthand;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::store::table::IndexKey;
 
-use super::{Installed, Manifest, Outcome, World};
+use super::{Installations, Installed, Manifest, World};
 
 impl World {
     /// Returns a world with the objects of `manifests`, and what its Targets install. Later outcomes start from that.
@@ -19,7 +19,7 @@ impl World {
         manifests: &[Manifest],
         looks_up: bool,
         then: Timestamp,
-    ) -> (Self, Outcome, Vec<String>) {
+    ) -> (Self, Installations, Vec<String>) {
         let mut world =
             Self { installed: Installed::ToBeAssumed(BTreeMap::new()), looks_up, ..Self::default() };
         let faults = manifests.chunks(1).filter_map(|one| world.apply_all(one, true, then).err());

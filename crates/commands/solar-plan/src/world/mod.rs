@@ -88,7 +88,7 @@ struct Objects {
 }
 
 /// What all Targets install.
-pub(super) struct Outcome {
+pub(super) struct Installations {
     pub targets: BTreeMap<ObjectName, TargetOutcome>,
     pub releases: BTreeMap<ObjectName, Arc<api::Release>>,
     /// The content of each Release that has a version.
@@ -252,7 +252,7 @@ impl World {
     }
 
     /// Does the work of the Releases and Profiles, and returns what each Target installs then.
-    pub(super) fn outcome(&mut self, now: Timestamp) -> Outcome {
+    pub(super) fn outcome(&mut self, now: Timestamp) -> Installations {
         let (cache, objects) = (&mut self.snapshot.cache, &mut self.objects);
         let mut profiles = objects.profiles.clone();
         for release in objects.releases.values() {
@@ -332,7 +332,7 @@ impl World {
                 },
             );
         }
-        Outcome {
+        Installations {
             targets,
             releases: objects.releases.clone(),
             revisions: self.revisions(),
@@ -396,13 +396,13 @@ impl World {
     }
 
     /// Returns what may be a mistake in a manifest, although it changes no workload.
-    pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<Mistake> {
+    pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Installations) -> Vec<Mistake> {
         let selector = solar_explain::releases::empty_selector(self.cache(), manifest.kind, &manifest.name);
         selector.map(Mistake::Other).into_iter().chain(self.misses(manifest, outcome)).collect()
     }
 
     /// Returns why a manifest reaches fewer Targets or stages than it seems to.
-    fn misses(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<Mistake> {
+    fn misses(&self, manifest: &Manifest, outcome: &Installations) -> Vec<Mistake> {
         let Manifest { kind, name, .. } = manifest;
         if *kind == "Profile" {
             let stuck = self.snapshot.cache.profiles.get(name).filter(|profile| !profile::unbinds(profile));
@@ -480,7 +480,7 @@ fn bind(cache: &mut Cache, target: &ObjectName, step: BindingStep, now: Timestam
     }
 }
 
-impl Outcome {
+impl Installations {
     /// Returns what the cluster of a later `target` has in this outcome.
     pub(super) fn earlier(&self, target: &CachedTarget) -> Option<&TargetOutcome> {
         let former = target.former_names.iter().rev().filter(|_| self.is_assumed);

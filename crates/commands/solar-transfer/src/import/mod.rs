@@ -16,7 +16,7 @@ use solar_terminal::warning;
 
 use self::push::Import;
 use self::record::{Imported, Record, Tag};
-use self::shared::{Outcome, Shared};
+use self::shared::{Shared, SharedTagResult};
 pub use self::site::Site;
 use crate::label::Label;
 
@@ -162,7 +162,7 @@ fn shared_tags<'a>(
         return Ok(Vec::new());
     }
     let shared = shared::compare(file, others);
-    match shared.iter().find(|it| matches!(it.outcome, Outcome::Lacks(_))) {
+    match shared.iter().find(|it| matches!(it.outcome, SharedTagResult::Lacks(_))) {
         Some(refused) => Err(refused.describe()),
         None => Ok(shared),
     }
@@ -170,7 +170,12 @@ fn shared_tags<'a>(
 
 /// Returns the tags that other Targets have in a newer version than the file.
 fn spared(shared: &[Shared<'_>]) -> Vec<Tag> {
-    shared.iter().filter(|it| it.outcome == Outcome::Stays).flat_map(Shared::their_tags).cloned().collect()
+    shared
+        .iter()
+        .filter(|it| it.outcome == SharedTagResult::Stays)
+        .flat_map(Shared::their_tags)
+        .cloned()
+        .collect()
 }
 
 /// Warns if the file seems to be meant for another site.

@@ -13,11 +13,11 @@ pub(super) struct Shared<'a> {
     source: &'a Imported,
     /// That Target.
     pub target: &'a str,
-    pub outcome: Outcome,
+    pub outcome: SharedTagResult,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum SharedTagResult {
     /// The file has the newer content, which serves both Targets.
     Moves,
     /// The site has the newer content, which serves both Targets.
@@ -43,14 +43,17 @@ pub(super) fn compare<'a>(file: &Imported, others: &'a [Record]) -> Vec<Shared<'
     shared
 }
 
-fn decide(ours: &BTreeSet<String>, theirs: &BTreeSet<String>, is_older: bool) -> Outcome {
-    let (newer, older, outcome) =
-        if is_older { (theirs, ours, Outcome::Stays) } else { (ours, theirs, Outcome::Moves) };
+fn decide(ours: &BTreeSet<String>, theirs: &BTreeSet<String>, is_older: bool) -> SharedTagResult {
+    let (newer, older, outcome) = if is_older {
+        (theirs, ours, SharedTagResult::Stays)
+    } else {
+        (ours, theirs, SharedTagResult::Moves)
+    };
     // The configuration of a single image may have come with an earlier file.
     if newer.is_empty() && older.len() < 2 {
         return outcome;
     }
-    older.difference(newer).next().map_or(outcome, |platform| Outcome::Lacks(platform.clone()))
+    older.difference(newer).next().map_or(outcome, |platform| SharedTagResult::Lacks(platform.clone()))
 }
 
 impl Shared<'_> {
@@ -64,11 +67,11 @@ impl Shared<'_> {
     pub fn describe(&self) -> String {
         let (tag, target) = (format!("{}:{}", self.theirs.path, self.theirs.name), self.target);
         match &self.outcome {
-            Outcome::Moves => format!("this file moves {tag}, which Target {target} also uses"),
-            Outcome::Stays => {
+            SharedTagResult::Moves => format!("this file moves {tag}, which Target {target} also uses"),
+            SharedTagResult::Stays => {
                 format!("{tag} stays as it is, because a later file for Target {target} has moved it")
             }
-            Outcome::Lacks(platform) => format!(
+            SharedTagResult::Lacks(platform) => format!(
                 "Target {target} also uses {tag}, and the later of the two files lacks the platform {platform} of the other. \
                  Export again with the platforms of both Targets. If no cluster needs it, add --replace-shared-tags"
             ),
@@ -82,16 +85,16 @@ mod tests {
 
     #[test]
     fn the_newer_content_wins_if_it_has_all_platforms() {
-        let lacks = |platform: &str| Outcome::Lacks(platform.to_owned());
+        let lacks = |platform: &str| SharedTagResult::Lacks(platform.to_owned());
         for (ours, theirs, is_older, expected) in [
-            ("", "", false, Outcome::Moves),
-            ("", "", true, Outcome::Stays),
-            ("amd arm", "amd", false, Outcome::Moves),
-            ("amd", "amd arm", true, Outcome::Stays),
+            ("", "", false, SharedTagResult::Moves),
+            ("", "", true, SharedTagResult::Stays),
+            ("amd arm", "amd", false, SharedTagResult::Moves),
+            ("amd", "amd arm", true, SharedTagResult::Stays),
             ("amd", "amd arm", false, lacks("arm")),
             ("amd arm", "amd", true, lacks("arm")),
             ("arm", "amd", false, lacks("amd")),
-            ("", "amd", false, Outcome::Moves),
+            ("", "amd", false, SharedTagResult::Moves),
             ("", "amd arm", false, lacks("amd")),
         ] {
             let set = |text: &str| text.split_whitespace().map(str::to_owned).collect();

@@ -20,7 +20,7 @@ use crate::{
     inner::Inner,
     meta::Json,
     ops::{
-        Failure, Outcome, Target, WriteOptions, apply, create,
+        Failure, OperationResult, Target, WriteOptions, apply, create,
         delete::{self, DeleteOptions},
         filter::Filter,
         read, update,
@@ -107,7 +107,12 @@ fn check_path(target: &Target) -> Result<(), ApiError> {
     }
 }
 
-fn operate(inner: &Inner, target: &Target, incoming: &Incoming, query: &Query) -> Result<Outcome, Failure> {
+fn operate(
+    inner: &Inner,
+    target: &Target,
+    incoming: &Incoming,
+    query: &Query,
+) -> Result<OperationResult, Failure> {
     let method = incoming.request.method();
     let filter = || Filter::new(target, query.text("labelSelector"), query.text("fieldSelector"));
     match target.info.verb {
@@ -121,7 +126,7 @@ fn operate(inner: &Inner, target: &Target, incoming: &Incoming, query: &Query) -
             Ok(inner.with(|s| read::list(s, target, &filter, &options))?)
         }
         Verb::Create if target.resource.builtin.is_some_and(Builtin::is_review) => {
-            Ok(Outcome::Value(201, reviews::answer(target, &read_body(incoming)?.0)?))
+            Ok(OperationResult::Value(201, reviews::answer(target, &read_body(incoming)?.0)?))
         }
         Verb::Create => {
             let (body, options) = read_write(incoming, query, "CreateOptions")?;
@@ -148,7 +153,12 @@ fn operate(inner: &Inner, target: &Target, incoming: &Incoming, query: &Query) -
     }
 }
 
-fn patch(inner: &Inner, target: &Target, incoming: &Incoming, query: &Query) -> Result<Outcome, Failure> {
+fn patch(
+    inner: &Inner,
+    target: &Target,
+    incoming: &Incoming,
+    query: &Query,
+) -> Result<OperationResult, Failure> {
     let (media, body) = (content_type(incoming), incoming.request.body());
     let options = query.write_options("PatchOptions", user_agent(incoming))?;
     if media == APPLY {

@@ -11,7 +11,7 @@ use super::{
 use crate::{
     convert::{metadata_only, object_json},
     inner::Inner,
-    ops::{Outcome, Target},
+    ops::{OperationResult, Target},
     status::ApiError,
     table,
     watch::WatchStream,
@@ -62,13 +62,13 @@ pub(crate) fn with_type(code: u16, body: Bytes, media: &'static str) -> Response
 pub(crate) fn outcome(
     inner: &Inner,
     target: &Target,
-    outcome: Outcome,
+    outcome: OperationResult,
     format: Format,
     include: &str,
 ) -> Response<ResponseBody> {
     match outcome {
-        Outcome::Value(code, found) => value(code, &found, format.yaml),
-        Outcome::One { code, object, warnings } => {
+        OperationResult::Value(code, found) => value(code, &found, format.yaml),
+        OperationResult::One { code, object, warnings } => {
             let json = table::object(target, &object, format.shape, include, inner.now(), true);
             let mut response = bytes(code, json, format.yaml);
             for warning in &warnings {
@@ -79,7 +79,7 @@ pub(crate) fn outcome(
             }
             response
         }
-        Outcome::Many { objects, revision, continues, remaining } => {
+        OperationResult::Many { objects, revision, continues, remaining } => {
             let mut meta = json!({ "resourceVersion": revision.to_string() });
             if let Some(token) = continues {
                 meta["continue"] = token.into();

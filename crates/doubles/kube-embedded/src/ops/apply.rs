@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Failure, FieldValidation, Outcome, Target, WriteOptions, Writer, create, update};
+use super::{Failure, FieldValidation, OperationResult, Target, WriteOptions, Writer, create, update};
 use crate::{
     field::FieldError,
     http::input,
@@ -19,7 +19,7 @@ pub(crate) fn apply(
     manager: &str,
     force: bool,
     options: WriteOptions,
-) -> Result<Outcome, Failure> {
+) -> Result<OperationResult, Failure> {
     if manager.is_empty() {
         let error = FieldError::required("fieldManager", "is required for apply patch");
         return Err(ApiError::invalid_options("PatchOptions", &[error]).into());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Failure, Outcome, Received, Target, WriteOptions, admit};
+use super::{Failure, OperationResult, Received, Target, WriteOptions, admit};
 use crate::{
     clock, crd,
     field::FieldError,
@@ -24,7 +24,7 @@ pub(crate) fn create(
     target: &Target,
     body: Json,
     options: &WriteOptions,
-) -> Result<Outcome, Failure> {
+) -> Result<OperationResult, Failure> {
     let resource = &target.resource;
     let Received { mut object, warnings } = admit::receive(target, body, options)?;
     let name = meta::text(&object, "name").to_owned();
@@ -66,7 +66,7 @@ pub(crate) fn create(
         }
         Err(ApiError::already_exists(resource.subject(), meta::text(&object, "name")).into())
     })?;
-    Ok(Outcome::one(201, stored, warnings))
+    Ok(OperationResult::one(201, stored, warnings))
 }
 
 /// Validates an object; returns the resource that it defines if it is a CRD.

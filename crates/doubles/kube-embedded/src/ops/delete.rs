@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Failure, Outcome, Target, filter::Filter};
+use super::{Failure, OperationResult, Target, filter::Filter};
 use crate::{
     field::FieldError,
     inner::Inner,
@@ -109,7 +109,11 @@ impl DeleteOptions {
     }
 }
 
-pub(crate) fn delete(inner: &Inner, target: &Target, options: &DeleteOptions) -> Result<Outcome, Failure> {
+pub(crate) fn delete(
+    inner: &Inner,
+    target: &Target,
+    options: &DeleteOptions,
+) -> Result<OperationResult, Failure> {
     inner.with(|state| {
         if state.fenced.contains(&target.info.actor) {
             return Err(Failure::Fenced);
@@ -127,7 +131,7 @@ fn delete_key(
     target: &Target,
     key: &Key,
     options: &DeleteOptions,
-) -> Result<Outcome, ApiError> {
+) -> Result<OperationResult, ApiError> {
     let resource = &target.resource;
     let not_found = || ApiError::not_found(resource.subject(), &key.name);
     let object = state.get(resource.table, key).ok_or_else(not_found)?.clone();
@@ -137,14 +141,14 @@ fn delete_key(
         return Err(ApiError::forbidden(resource.subject(), &key.name, why));
     }
     if options.dry_run {
-        return Ok(Outcome::Value(200, success(target, &object)));
+        return Ok(OperationResult::Value(200, success(target, &object)));
     }
     let (last, removed) =
         state.delete(resource, key, options.finalizer(), inner.now()).ok_or_else(not_found)?;
     if removed {
-        Ok(Outcome::Value(200, success(target, &last)))
+        Ok(OperationResult::Value(200, success(target, &last)))
     } else {
-        Ok(Outcome::one(200, last, Vec::new()))
+        Ok(OperationResult::one(200, last, Vec::new()))
     }
 }
 
@@ -164,7 +168,7 @@ pub(crate) fn delete_collection(
     target: &Target,
     filter: &Filter,
     options: &DeleteOptions,
-) -> Result<Outcome, Failure> {
+) -> Result<OperationResult, Failure> {
     inner.with(|state| {
         if state.fenced.contains(&target.info.actor) {
             return Err(Failure::Fenced);
@@ -184,6 +188,6 @@ pub(crate) fn delete_collection(
             }
         }
         state.run_controllers(inner.now());
-        Ok(Outcome::Many { objects, revision: state.revision, continues: None, remaining: None })
+        Ok(OperationResult::Many { objects, revision: state.revision, continues: None, remaining: None })
     })
 }

@@ -95,7 +95,7 @@ impl From<ApiError> for Failure {
 
 /// The result of an operation.
 #[derive(Debug)]
-pub(crate) enum Outcome {
+pub(crate) enum OperationResult {
     One {
         code: u16,
         object: Arc<Object>,
@@ -111,7 +111,7 @@ pub(crate) enum Outcome {
     Value(u16, Value),
 }
 
-impl Outcome {
+impl OperationResult {
     pub fn one(code: u16, object: Arc<Object>, warnings: Vec<String>) -> Self {
         Self::One { code, object, warnings }
     }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD as BASE64};
 use serde::{Deserialize, Serialize};
 
-use super::{Outcome, Target, filter::Filter};
+use super::{OperationResult, Target, filter::Filter};
 use crate::{
     status::ApiError,
     store::{
@@ -16,14 +16,14 @@ use crate::{
 };
 
 /// Reads an object. Fails if the requested resource version is newer than the server's.
-pub(crate) fn get(state: &State, target: &Target, version: &str) -> Result<Outcome, ApiError> {
+pub(crate) fn get(state: &State, target: &Target, version: &str) -> Result<OperationResult, ApiError> {
     if let Some(requested) = watch_version(version)?.filter(|requested| *requested > state.revision) {
         return Err(too_new(requested, state.revision));
     }
     let key = Key::new(&target.namespace, &target.name);
     state
         .get(target.resource.table, &key)
-        .map(|object| Outcome::one(200, object.clone(), Vec::new()))
+        .map(|object| OperationResult::one(200, object.clone(), Vec::new()))
         .ok_or_else(|| ApiError::not_found(target.resource.subject(), &target.name))
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn list(
     target: &Target,
     filter: &Filter,
     options: &ListOptions,
-) -> Result<Outcome, ApiError> {
+) -> Result<OperationResult, ApiError> {
     let table = state.tables.get(&target.resource.table).ok_or_else(ApiError::unknown_path)?;
     let Start { revision, after, seen } = start(state, target, options)?;
     if revision < table.floor {
@@ -104,7 +104,7 @@ pub(crate) fn list(
     });
     let remaining = (more && filter.matches_all())
         .then(|| total(table, &filter.namespace, &undo).saturating_sub(seen + objects.len()));
-    Ok(Outcome::Many { objects, revision, continues, remaining })
+    Ok(OperationResult::Many { objects, revision, continues, remaining })
 }
 
 /// Determines the revision of a list, and the key after which it starts.

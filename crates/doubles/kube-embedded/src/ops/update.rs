@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use serde_json::Value;
 
-use super::{Failure, Outcome, Received, Target, WriteOptions, admit};
+use super::{Failure, OperationResult, Received, Target, WriteOptions, admit};
 use crate::{
     convert, crd,
     field::{FieldError, FieldErrors},
@@ -33,7 +33,7 @@ pub(crate) fn update(
     options: &WriteOptions,
     replace: bool,
     modify: Modify<'_>,
-) -> Result<Outcome, Failure> {
+) -> Result<OperationResult, Failure> {
     let resource = &target.resource;
     let key = Key::new(&target.namespace, &target.name);
     loop {
@@ -42,7 +42,7 @@ pub(crate) fn update(
             .ok_or_else(|| ApiError::not_found(resource.subject(), &target.name))?;
         let mut change = Change::prepare(inner, target, options, replace, &old, modify)?;
         if let Some(stored) = inner.with(|state| commit(inner, state, target, &old, &mut change, options))? {
-            return Ok(Outcome::one(200, stored, change.warnings));
+            return Ok(OperationResult::one(200, stored, change.warnings));
         }
         // Another write came first: repeat the change on its result.
     }

@@ -8,7 +8,7 @@ use super::label_selector::LabelSelector;
 use super::limits::{WriteBudget, size};
 use super::resource_index::ResourceIndex;
 use super::scope::is_cluster_scoped;
-use super::{Outcome, ResourceList, failed, group_version, quoted};
+use super::{FunctionLog, ResourceList, failed, group_version, quoted};
 use crate::resource::{annotation, text};
 use crate::restore::restore_value_format;
 use crate::results::{ResultItem, Severity};
@@ -302,7 +302,7 @@ fn apply(list: &mut ResourceList, behavior: Targets) -> Result<(), String> {
     })
 }
 
-pub(super) fn run(list: &mut ResourceList, behavior: Targets) -> Outcome {
+pub(super) fn run(list: &mut ResourceList, behavior: Targets) -> FunctionLog {
     match apply(list, behavior) {
         Ok(()) => Ok(String::new()),
         Err(message) => {

@@ -8,7 +8,7 @@ use regex::Regex;
 use super::fields::set_scalar;
 use super::limits::WriteBudget;
 use super::walk::{Visitor, walk};
-use super::{Outcome, ResourceList, data, finish, quoted};
+use super::{FunctionLog, ResourceList, data, finish, quoted};
 use crate::resource::path;
 use crate::results::ResultItem;
 use crate::setter_comments::{self, PREFIX};
@@ -196,7 +196,7 @@ pub(super) fn apply(list: &mut ResourceList) -> Result<Vec<ResultItem>, String> 
     Ok(setters.results)
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList) -> FunctionLog {
     let results = apply(list).map(|results| match &*results {
         [] => vec![ResultItem { message: "no matches for input setter(s)".into(), ..ResultItem::default() }],
         _ => results,

@@ -8,15 +8,16 @@ use super::ensure_name_substring::Files;
 use super::older::{self, Accounts, OldNamespaces};
 use super::versions::Interval;
 use super::{
-    Context, Outcome, ResourceList, apply_replacements, apply_setters, create_setters, ensure_name_substring,
-    search_replace, set_annotations, set_image, set_labels, set_namespace, starlark, upsert_resource,
+    Context, FunctionLog, ResourceList, apply_replacements, apply_setters, create_setters,
+    ensure_name_substring, search_replace, set_annotations, set_image, set_labels, set_namespace, starlark,
+    upsert_resource,
 };
 use crate::starlark::GvkMatch;
 
 /// The catalog's first registry. It got no releases after the move to [`CATALOG`](crate::CATALOG).
 const FIRST_REGISTRY: &str = "gcr.io/kpt-fn/";
 
-type Run = fn(&mut ResourceList, Context<'_>) -> Outcome;
+type Run = fn(&mut ResourceList, Context<'_>) -> FunctionLog;
 
 /// Versions of a built-in function that behave alike.
 pub(crate) struct BuiltIn {

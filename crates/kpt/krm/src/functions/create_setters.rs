@@ -6,7 +6,7 @@ use aho_corasick::{AhoCorasick, AhoCorasickKind, Input, MatchKind};
 
 use super::limits::WriteBudget;
 use super::walk::{Visitor, walk};
-use super::{Outcome, ResourceList, data, finish, list_text, quoted};
+use super::{FunctionLog, ResourceList, data, finish, list_text, quoted};
 use crate::resource::path;
 use crate::results::ResultItem;
 use crate::setter_comments;
@@ -128,7 +128,7 @@ impl Visitor for Setters {
     }
 }
 
-pub(super) fn run(list: &mut ResourceList, overlaps: Overlaps) -> Outcome {
+pub(super) fn run(list: &mut ResourceList, overlaps: Overlaps) -> FunctionLog {
     let results = Setters::read(list, overlaps).and_then(|mut setters| {
         for resource in &mut list.items {
             path(resource).clone_into(&mut setters.file);

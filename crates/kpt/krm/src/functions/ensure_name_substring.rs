@@ -7,7 +7,7 @@ use super::fields::set_scalar;
 use super::name_references::{Renamed, follow};
 use super::set_annotations::check_unique;
 use super::set_namespace::{DEPENDS_ON, dependency};
-use super::{Outcome, ResourceList, group_version};
+use super::{FunctionLog, ResourceList, group_version};
 use crate::resource::{INDEX, OLD_INDEX, OLD_PATH, PATH, SEQUENCE_INDENT, annotation, text};
 use crate::yaml::Node;
 
@@ -137,6 +137,6 @@ fn ensure(list: &mut ResourceList, files: Files) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) fn run(list: &mut ResourceList, files: Files) -> Outcome {
+pub(super) fn run(list: &mut ResourceList, files: Files) -> FunctionLog {
     ensure(list, files).map(|()| String::new())
 }

@@ -62,7 +62,7 @@ pub(crate) struct Context<'c> {
 }
 
 /// The log of a function. `Err` means that it failed.
-pub(crate) type Outcome = Result<String, String>;
+pub(crate) type FunctionLog = Result<String, String>;
 
 /// Returns a question to add to an error about an unknown function. Empty if no built-in function has a similar name.
 pub(crate) fn suggestion(name: &str) -> String {
@@ -74,7 +74,7 @@ pub(crate) fn suggestion(name: &str) -> String {
 
 impl BuiltIn {
     /// Runs the function.
-    pub fn run(&self, list: &mut ResourceList, context: Context<'_>) -> Outcome {
+    pub fn run(&self, list: &mut ResourceList, context: Context<'_>) -> FunctionLog {
         if self.copies {
             limits::check_copies(list)?;
         }
@@ -92,7 +92,7 @@ impl BuiltIn {
 }
 
 /// Returns the log of a function whose results contain the failure.
-fn failed() -> Outcome {
+fn failed() -> FunctionLog {
     Err("failed to evaluate function: error: function failure".into())
 }
 
@@ -101,7 +101,7 @@ fn finish(
     list: &mut ResourceList,
     results: Result<Vec<ResultItem>, String>,
     describe: impl FnOnce(&str) -> String,
-) -> Outcome {
+) -> FunctionLog {
     match results {
         Ok(results) => {
             list.results.extend(results);
@@ -115,7 +115,7 @@ fn finish(
 }
 
 /// Reports a failure in the results and in the log.
-fn terminated(list: &mut ResourceList, message: &str) -> Outcome {
+fn terminated(list: &mut ResourceList, message: &str) -> FunctionLog {
     list.results.push(ResultItem::new(Severity::Error, message));
     Err(format!("failed to evaluate function: {message}"))
 }

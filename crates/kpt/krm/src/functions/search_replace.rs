@@ -5,7 +5,7 @@ use regex::Regex;
 use super::fields::set_scalar;
 use super::limits::{self, WriteBudget};
 use super::walk::{Visitor, walk};
-use super::{Outcome, ResourceList, data, finish, quoted};
+use super::{FunctionLog, ResourceList, data, finish, quoted};
 use crate::glob;
 use crate::resource::path;
 use crate::results::ResultItem;
@@ -198,7 +198,7 @@ fn search(list: &mut ResourceList) -> Result<Vec<ResultItem>, String> {
     Ok(search.results)
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList) -> FunctionLog {
     let results = search(list);
     finish(list, results, |error| format!("failed to perform search-replace operation: {}", quoted(error)))
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 
 use super::field_spec::{FieldSpec, id, split_path};
 use super::fields::{careful_text_value, replace};
-use super::{Outcome, ResourceList, data};
+use super::{FunctionLog, ResourceList, data};
 use crate::resource::{index, path, string_map, text};
 use crate::results::{Field, File, ResultItem, Severity};
 use crate::yaml::Node;
@@ -121,7 +121,7 @@ fn compact_json(strings: &Node) -> String {
     text.lines().map(str::trim_start).collect::<Vec<_>>().join("").replace("\": \"", "\":\"")
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList) -> FunctionLog {
     match set(list) {
         Ok(results) => {
             list.results = results;

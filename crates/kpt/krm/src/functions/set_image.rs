@@ -5,7 +5,7 @@ use regex::Regex;
 use super::field_spec::FieldSpec;
 use super::fields::{set_scalar, set_string, string};
 use super::limits;
-use super::{Outcome, ResourceList, is_type, terminated, value};
+use super::{FunctionLog, ResourceList, is_type, terminated, value};
 use crate::resource::text;
 use crate::results::{ResultItem, Severity};
 use crate::yaml::Node;
@@ -97,7 +97,7 @@ impl Image {
     }
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList) -> FunctionLog {
     let empty = Node::mapping();
     let config = list.config.clone().unwrap_or(empty);
     if config.content.is_empty() {

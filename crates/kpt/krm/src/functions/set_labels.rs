@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::fields::{set_string, string};
-use super::{Outcome, ResourceList, data, failed, group_version, is_local, is_type};
+use super::{FunctionLog, ResourceList, data, failed, group_version, is_local, is_type};
 use crate::resource::{string_map, text};
 use crate::results::{ResultItem, Severity};
 use crate::yaml::Node;
@@ -166,7 +166,7 @@ fn is_placeholder(config: &Node) -> bool {
         && is_empty
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList) -> FunctionLog {
     let info = |message: String| ResultItem::new(Severity::Info, message);
     let config = list.config.as_ref().filter(|config| !config.content.is_empty() && !is_placeholder(config));
     let labels = match config.map(read_labels) {

@@ -4,7 +4,9 @@ use std::collections::{BTreeSet, HashSet};
 
 use super::fields::{WrongType, describe, set_string, string};
 use super::scope::{is_cluster_scoped, is_namespaced};
-use super::{Outcome, ResourceList, about_config, group_version, is_local, is_type, list_text, terminated};
+use super::{
+    FunctionLog, ResourceList, about_config, group_version, is_local, is_type, list_text, terminated,
+};
 use crate::resource::{annotation, set_annotation, text};
 use crate::results::{ResultItem, Severity};
 use crate::yaml::Node;
@@ -154,7 +156,7 @@ pub(super) fn dependency(text: &str) -> Option<[&str; 4]> {
     }
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList) -> FunctionLog {
     let config = match read_config(list.config.as_ref()) {
         Ok(config) => config,
         Err(message) => {

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Context, Outcome, ResourceList, failed, group_version, value};
+use super::{Context, FunctionLog, ResourceList, failed, group_version, value};
 use crate::resource::text;
 use crate::results::{ResultItem, Severity};
 use crate::starlark::{self, GvkMatch};
@@ -65,7 +65,7 @@ fn evaluate(
     Ok(())
 }
 
-pub(super) fn run(list: &mut ResourceList, context: Context<'_>, gvk_match: GvkMatch) -> Outcome {
+pub(super) fn run(list: &mut ResourceList, context: Context<'_>, gvk_match: GvkMatch) -> FunctionLog {
     let mut log = String::new();
     match evaluate(list, context, gvk_match, &mut log) {
         Ok(()) => Ok(log),

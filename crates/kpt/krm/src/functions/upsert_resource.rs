@@ -1,7 +1,7 @@
 //! Adds a resource, or replaces an existing one.
 
 use super::resource_index::ResourceIndex;
-use super::{Outcome, ResourceList, group_version};
+use super::{FunctionLog, ResourceList, group_version};
 use crate::resource::{INDEX, OLD_INDEX, OLD_PATH, PATH, annotation, string_map, text};
 use crate::yaml::{Node, Style};
 
@@ -66,7 +66,7 @@ fn upsert(items: &mut Vec<Node>, index: &mut ResourceIndex, resource: &Node) {
     }
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList) -> FunctionLog {
     let Some(config) = &list.config else {
         return Err("failed to upsert resource: there is no functionConfig".into());
     };

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use object_actors::{Spawner, Verdict};
+use object_actors::{HookAction, Spawner};
 
 use crate::support::{Bank, Options, Order, job, millis, on_paused_time, pass, red, seconds};
 
@@ -18,19 +18,19 @@ const STAGES: [&str; 6] = [
 ];
 
 /// Runs one case. Returns the sum of the account in the end, and after how many milliseconds it was complete.
-fn run(stage: &'static str, verdict: Verdict, strike: usize) -> (u64, u128) {
+fn run(stage: &'static str, verdict: HookAction, strike: usize) -> (u64, u128) {
     on_paused_time(move || async move {
         let seen = Mutex::new(0);
         let was_hit = Arc::new(AtomicBool::new(false));
         let hit = was_hit.clone();
         let hook = move |label: &str| {
             if label != stage {
-                return Verdict::Go;
+                return HookAction::Go;
             }
             let mut seen = seen.lock().unwrap();
             *seen += 1;
             if *seen != strike {
-                return Verdict::Go;
+                return HookAction::Go;
             }
             hit.store(true, Ordering::Relaxed);
             verdict
@@ -60,20 +60,20 @@ fn run(stage: &'static str, verdict: Verdict, strike: usize) -> (u64, u128) {
 fn an_actor_recovers_from_each_fault_and_loses_nothing_that_it_had_not_begun() {
     for (stage, verdict, strike, sum) in [
         // Before the reconcile takes its messages.
-        (STAGES[0], Verdict::Panic, 1, 111),
-        (STAGES[0], Verdict::Stop, 1, 111),
-        (STAGES[1], Verdict::Panic, 1, 111),
-        (STAGES[1], Verdict::Stop, 1, 111),
-        (STAGES[2], Verdict::Panic, 1, 111),
-        (STAGES[2], Verdict::Panic, 2, 111),
+        (STAGES[0], HookAction::Panic, 1, 111),
+        (STAGES[0], HookAction::Stop, 1, 111),
+        (STAGES[1], HookAction::Panic, 1, 111),
+        (STAGES[1], HookAction::Stop, 1, 111),
+        (STAGES[2], HookAction::Panic, 1, 111),
+        (STAGES[2], HookAction::Panic, 2, 111),
         // The background task is ordered by the reconcile's end, and is lost with it.
-        (STAGES[3], Verdict::Panic, 1, 101),
-        (STAGES[3], Verdict::Stop, 1, 101),
+        (STAGES[3], HookAction::Panic, 1, 101),
+        (STAGES[3], HookAction::Stop, 1, 101),
         // The task itself and its result.
-        (STAGES[4], Verdict::Panic, 1, 101),
-        (STAGES[4], Verdict::Panic, 2, 101),
-        (STAGES[5], Verdict::Panic, 1, 101),
-        (STAGES[5], Verdict::Stop, 1, 101),
+        (STAGES[4], HookAction::Panic, 1, 101),
+        (STAGES[4], HookAction::Panic, 2, 101),
+        (STAGES[5], HookAction::Panic, 1, 101),
+        (STAGES[5], HookAction::Stop, 1, 101),
     ] {
         let (found, after) = run(stage, verdict, strike);
         assert_eq!(found, sum, "{stage} {verdict:?} {strike}");
@@ -88,7 +88,7 @@ fn there_is_never_a_second_reconcile_beside_one_whose_actor_was_stopped() {
         let stops = stop.clone();
         let hook = move |label: &str| {
             let is_due = label == "Red one handles a notification" && stops.swap(false, Ordering::Relaxed);
-            if is_due { Verdict::Stop } else { Verdict::Go }
+            if is_due { HookAction::Stop } else { HookAction::Go }
         };
         let bank = Bank::open(Options { spawner: Spawner::hooked(Arc::new(hook)), ..Options::default() });
         let one = red("one");
@@ -105,7 +105,7 @@ fn there_is_never_a_second_reconcile_beside_one_whose_actor_was_stopped() {
 #[test]
 fn a_task_that_is_frozen_is_never_polled_again() {
     on_paused_time(|| async {
-        let freeze = |label: &str| if label == "Red one" { Verdict::Freeze } else { Verdict::Go };
+        let freeze = |label: &str| if label == "Red one" { HookAction::Freeze } else { HookAction::Go };
         let bank = Bank::open(Options { spawner: Spawner::hooked(Arc::new(freeze)), ..Options::default() });
         bank.tell(&red("one"), Order::Add(1));
         bank.tell(&red("two"), Order::Add(2));

@@ -33,7 +33,7 @@ pub use existing::{
 };
 pub use hints::{Hint, Hints, copier_of, forwarded, hint_for, parse_event, receivers};
 pub use range::{Range, content_version, names_content, version};
-pub use scan::{Done, Job, Outcome, Scan, Skip, SkipReason};
+pub use scan::{Done, Job, Scan, Skip, SkipReason, TagResult};
 pub use scope::{Location, Owner, Scope, Settings, Source, State};
 pub use status::{PROBLEM_EVENT, status};
 

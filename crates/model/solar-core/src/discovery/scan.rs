@@ -66,7 +66,7 @@ impl Skip {
 
 /// The result for one tag.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum TagResult {
     /// It has a ComponentVersion.
     Known,
     /// It has a ComponentVersion with an earlier digest.
@@ -77,7 +77,7 @@ pub enum Outcome {
     Unread,
 }
 
-impl Outcome {
+impl TagResult {
     pub(super) fn skip(&self) -> Option<&Skip> {
         if let Self::Skipped(skip) = self { Some(skip) } else { None }
     }
@@ -102,7 +102,7 @@ pub enum Job {
         /// The repository.
         repository: String,
         /// The tags, each with its last outcome.
-        tags: Vec<(String, Outcome)>,
+        tags: Vec<(String, TagResult)>,
     },
 }
 
@@ -113,7 +113,7 @@ pub enum Done {
     /// outside the range is not confirmed.
     Listed(Vec<String>, Option<Skip>),
     /// The outcome for each tag, in order.
-    Read(Vec<Outcome>),
+    Read(Vec<TagResult>),
     /// The job could not be done.
     Failed(Skip),
 }
@@ -123,7 +123,7 @@ pub enum Done {
 pub(super) struct Repository {
     /// Why its tags are unknown.
     pub(super) failure: Option<Skip>,
-    pub(super) tags: BTreeMap<String, Outcome>,
+    pub(super) tags: BTreeMap<String, TagResult>,
 }
 
 /// How far the results of a [`Scan`] are.
@@ -222,7 +222,7 @@ impl Scan {
             if !scope.has(name) {
                 continue;
             }
-            let has_versions = |it: &Repository| it.tags.values().any(|outcome| *outcome == Outcome::Known);
+            let has_versions = |it: &Repository| it.tags.values().any(|outcome| *outcome == TagResult::Known);
             let lane =
                 if self.repositories.get(name).is_some_and(has_versions) { Lane::Known } else { Lane::New };
             let waiting = match self.hinted.get(name) {
@@ -370,7 +370,7 @@ impl Scan {
                 self.record(&repository, tags, outcomes);
             }
             (Job::Versions { repository, tags }, Done::Failed(skip)) => {
-                self.record(&repository, tags, std::iter::repeat(Outcome::Skipped(skip.into())));
+                self.record(&repository, tags, std::iter::repeat(TagResult::Skipped(skip.into())));
             }
             (Job::Catalog | Job::Tags { .. }, Done::Read(_)) | (Job::Versions { .. }, Done::Listed(..)) => {}
         }
@@ -380,7 +380,7 @@ impl Scan {
     fn count_outage(&mut self, job: &Job, done: &Done, now: Moment) {
         let skips: Vec<_> = match done {
             Done::Listed(_, skip) => vec![skip.as_ref().filter(|_| *job == Job::Catalog)],
-            Done::Read(outcomes) => outcomes.iter().map(Outcome::skip).collect(),
+            Done::Read(outcomes) => outcomes.iter().map(TagResult::skip).collect(),
             Done::Failed(skip) => vec![Some(skip)],
         };
         let wait = skips.iter().flatten().filter_map(|skip| skip.retry_after).max();
@@ -431,14 +431,14 @@ impl Scan {
                 Some(_) if last.is_some() => None,
                 _ => Some(&mut others),
             };
-            let last = last.unwrap_or(Outcome::Unread);
+            let last = last.unwrap_or(TagResult::Unread);
             if let Some(wanted) = wanted {
                 wanted.push((tag.clone(), last.clone()));
             }
             kept.insert(tag, last);
         }
         let job =
-            |tags: &[(String, Outcome)]| Job::Versions { repository: name.clone(), tags: tags.to_vec() };
+            |tags: &[(String, TagResult)]| Job::Versions { repository: name.clone(), tags: tags.to_vec() };
         for (tags, queue) in
             [(urgent, &mut self.urgent), (awaited, &mut self.unlisted), (others, &mut self.queue)]
         {
@@ -453,8 +453,8 @@ impl Scan {
     fn record(
         &mut self,
         name: &str,
-        tags: Vec<(String, Outcome)>,
-        outcomes: impl IntoIterator<Item = Outcome>,
+        tags: Vec<(String, TagResult)>,
+        outcomes: impl IntoIterator<Item = TagResult>,
     ) {
         let Some(repository) = self.repositories.get_mut(name) else { return };
         for ((tag, _), outcome) in tags.into_iter().zip(outcomes) {

@@ -10,7 +10,7 @@ use solar_api::conditions::discovered::{
 use solar_api::{DiscoveryStatus, SkippedVersion};
 
 use super::passed::Sample;
-use super::scan::{MAX_VERSIONS, Outcome, Results, Scan};
+use super::scan::{MAX_VERSIONS, Results, Scan, TagResult};
 use super::scope::{Owner, Scope};
 use crate::reporting::condition::{self, Wanted};
 
@@ -75,7 +75,7 @@ fn count(owner: &Owner, scope: &Scope, scan: &Scan, now: Timestamp) -> Discovery
     let request = owner.state.request.as_deref().filter(|_| owner.versions.is_some());
     let other_tags = (owner.versions.is_some() && scan.repositories.is_empty()).then(|| passed_over(scan));
     let number = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
-    let tags = |wanted: Outcome| {
+    let tags = |wanted: TagResult| {
         number(scan.repositories.values().flat_map(|it| it.tags.values()).filter(|it| **it == wanted).count())
     };
     let listed = scan.skips().take(MAX_LISTED).map(|(repository, tag, skip)| SkippedVersion {
@@ -87,8 +87,8 @@ fn count(owner: &Owner, scope: &Scope, scan: &Scan, now: Timestamp) -> Discovery
     let mut result = DiscoveryStatus {
         last_scan_time: stored.and_then(|stored| stored.last_scan_time.clone()),
         repositories: number(scan.repositories.len()),
-        versions: tags(Outcome::Known) + tags(Outcome::Moved),
-        moved: tags(Outcome::Moved),
+        versions: tags(TagResult::Known) + tags(TagResult::Moved),
+        moved: tags(TagResult::Moved),
         skipped: number(scan.skips().count()),
         skipped_versions: listed.collect(),
         gone_versions: gone(owner, scope, scan)

@@ -58,7 +58,7 @@ impl Scope {
 
 /// The result of a check. Texts are causes for people, without secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Finding {
+pub enum RegistryFinding {
     /// Everything in the scope works.
     Works,
     /// Charts can be pushed, but the registry does not support deletion.
@@ -75,7 +75,7 @@ pub enum Finding {
     DeletionRefused(String),
 }
 
-impl Finding {
+impl RegistryFinding {
     /// Returns the condition `Ready`.
     pub fn condition(&self, registry: &CachedRegistry, scope: &Scope) -> Wanted {
         let no = |reason, message| Wanted::no(summary::READY, reason, message);
@@ -173,7 +173,7 @@ impl Checked {
         registry: &CachedRegistry,
         scope: &Scope,
         extent: Extent,
-        finding: &Finding,
+        finding: &RegistryFinding,
         secret: u64,
     ) -> Self {
         Self {
@@ -322,7 +322,7 @@ pub fn next(
         Some(RegistryStep::Write(conditions, cause.cloned()))
     };
     if let Some((secret, fault)) = registry.signing.as_ref().zip(memory.signing_fault.as_ref()) {
-        let ready = Finding::NoPush(fault.clone()).condition(registry, &scope);
+        let ready = RegistryFinding::NoPush(fault.clone()).condition(registry, &scope);
         let cause = Cause::Secret { name: secret.name.clone(), registry: None };
         return written(&ready, Some(&cause)).unwrap_or(RegistryStep::Wait(None));
     }

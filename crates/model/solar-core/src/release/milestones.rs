@@ -22,7 +22,7 @@ const MAX_WORD: usize = 128;
 /// What has happened to a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum Outcome {
+pub enum RevisionFate {
     /// It has become the Release's current revision. This is never news.
     Begun,
     /// A stage waits for its approval.
@@ -33,7 +33,7 @@ pub enum Outcome {
     Stable,
 }
 
-impl Outcome {
+impl RevisionFate {
     /// Returns the value of the label `outcome`.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -52,7 +52,7 @@ pub struct Milestone {
     /// The id of the revision.
     pub revision: String,
     /// What has happened.
-    pub outcome: Outcome,
+    pub outcome: RevisionFate,
     /// The stage that waits for an approval; otherwise empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub stage: String,
@@ -75,7 +75,7 @@ impl Milestone {
 
     /// Returns whether it is worth a message at the time `now`.
     pub fn is_news(&self, now: Timestamp) -> bool {
-        self.outcome != Outcome::Begun
+        self.outcome != RevisionFate::Begun
             && self.time.is_some_and(|time| now.as_second().saturating_sub(time) < NEWS_FOR)
     }
 
@@ -125,7 +125,7 @@ pub(super) fn of(
     };
     let begun = Milestone {
         revision: id.clone(),
-        outcome: Outcome::Begun,
+        outcome: RevisionFate::Begun,
         stage: String::new(),
         version: tag.map(|it| word(it)).unwrap_or_default(),
         commit: commit.as_deref().map(word).unwrap_or_default(),
@@ -209,7 +209,7 @@ fn next(
     now: Timestamp,
 ) -> Vec<Milestone> {
     let time = Some(now.as_second());
-    let start = known.iter().rposition(|it| it.outcome == Outcome::Begun);
+    let start = known.iter().rposition(|it| it.outcome == RevisionFate::Begun);
     let mut own = if let Some(start) = start.filter(|at| known[*at].revision == begun.revision) {
         known.split_off(start)
     } else {
@@ -230,17 +230,17 @@ fn next(
 fn add(own: &mut Vec<Milestone>, standing: Standing<'_>, time: Option<i64>) {
     let (outcome, stage) = match standing {
         Standing::Underway => return,
-        Standing::AwaitsApproval(stage) => (Outcome::AwaitsApproval, stage),
-        Standing::Fails | Standing::Withdrawn => (Outcome::Failed, ""),
-        Standing::Stable => (Outcome::Stable, ""),
+        Standing::AwaitsApproval(stage) => (RevisionFate::AwaitsApproval, stage),
+        Standing::Fails | Standing::Withdrawn => (RevisionFate::Failed, ""),
+        Standing::Stable => (RevisionFate::Stable, ""),
     };
     let Some(last) = own.last().cloned() else { return };
     let is_same = |it: &Milestone| it.outcome == outcome && it.stage == stage;
     // Later trouble of a stable revision is a matter for the other alerts.
-    let is_new = if last.outcome == Outcome::Stable {
+    let is_new = if last.outcome == RevisionFate::Stable {
         standing == Standing::Withdrawn
     } else {
-        outcome == Outcome::Stable || !own.iter().any(is_same)
+        outcome == RevisionFate::Stable || !own.iter().any(is_same)
     };
     if is_new {
         own.retain(|it| !is_same(it));

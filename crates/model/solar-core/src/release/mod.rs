@@ -33,7 +33,7 @@ pub mod versions;
 pub use cached::{CachedRelease, RELEASE};
 pub use counts::{QUOTES_FAILURE, WARM_UP, debounce};
 pub use lookup::Lookup;
-pub use milestones::{Milestone, Outcome};
+pub use milestones::{Milestone, RevisionFate};
 pub use plan::{Memory, Next, Plan, Situation, TargetActors, leftovers, plan};
 pub use progress::{Answers, Halt, Question};
 pub use requested::as_requested;

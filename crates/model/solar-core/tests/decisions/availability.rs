@@ -11,8 +11,8 @@ use solar_core::access::hostname::Hostname;
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::component_version::availability::{
-    AvailabilityOptions, AvailabilityStep, Checked, Finding, Judged, Lane, Memory, Now, Turns, judge, next,
-    subject,
+    AvailabilityFinding, AvailabilityOptions, AvailabilityStep, Checked, Judged, Lane, Memory, Now, Turns,
+    judge, next, subject,
 };
 use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
@@ -48,7 +48,7 @@ fn status(available: Option<(&str, &str)>, since: Option<i64>) -> ComponentVersi
     }
 }
 
-fn judged(finding: &Finding, now: Timestamp) -> Judged<'_> {
+fn judged(finding: &AvailabilityFinding, now: Timestamp) -> Judged<'_> {
     Judged { finding, reference: REFERENCE, at: now, seen_missing_for: None, generation: 1 }
 }
 
@@ -75,7 +75,7 @@ const ALL: [Option<(&str, &str)>; 7] = [
 ];
 
 /// The condition for each finding except 404, whatever the status was. It ends the grace period.
-fn always(finding: &Finding, wanted: (&str, &str)) {
+fn always(finding: &AvailabilityFinding, wanted: (&str, &str)) {
     for before in ALL {
         let since = (before == Some(PENDING)).then_some(0);
         let status = judge(&status(before, since), judged(finding, at(10_000)), GRACE);
@@ -85,13 +85,13 @@ fn always(finding: &Finding, wanted: (&str, &str)) {
 
 #[test]
 fn a_manifest_makes_the_version_available_whatever_the_status_was() {
-    always(&Finding::Present, AVAILABLE);
+    always(&AvailabilityFinding::Present, AVAILABLE);
 }
 
 #[test]
 fn the_first_404_starts_the_grace_period() {
     for before in [None, Some(AVAILABLE), Some(UNREACHABLE), Some(NO_DIGEST), Some(NOT_CONFIGURED)] {
-        let next = judge(&status(before, None), judged(&Finding::Absent, at(10_000)), GRACE);
+        let next = judge(&status(before, None), judged(&AvailabilityFinding::Absent, at(10_000)), GRACE);
         assert_eq!(short(&next), (PENDING.0.into(), PENDING.1.into(), Some(10_000)), "{before:?}");
     }
 }
@@ -100,7 +100,7 @@ fn the_first_404_starts_the_grace_period() {
 fn a_404_within_the_grace_period_changes_nothing() {
     let before = status(Some(PENDING), Some(10_000));
     for now in [at(10_000), at(10_899), Timestamp::new(10_899, 999_999_999).unwrap()] {
-        assert_eq!(judge(&before, judged(&Finding::Absent, now), GRACE), before, "{now}");
+        assert_eq!(judge(&before, judged(&AvailabilityFinding::Absent, now), GRACE), before, "{now}");
     }
 }
 
@@ -108,19 +108,20 @@ fn a_404_within_the_grace_period_changes_nothing() {
 fn a_404_before_the_start_of_the_grace_period_starts_it_again() {
     // The clock was a year ahead at the start of the grace period, and was set back.
     let before = status(Some(PENDING), Some(31_000_000));
-    let next = judge(&before, judged(&Finding::Absent, at(10_000)), GRACE);
+    let next = judge(&before, judged(&AvailabilityFinding::Absent, at(10_000)), GRACE);
     assert_eq!(short(&next), (PENDING.0.into(), PENDING.1.into(), Some(10_000)));
     assert_eq!(next.conditions[0].last_transition_time.0, at(100));
     // A rounded start is less than a second ahead, and is kept.
     let rounded = status(Some(PENDING), Some(10_000));
     let early = Timestamp::new(9_999, 500_000_000).unwrap();
-    assert_eq!(judge(&rounded, judged(&Finding::Absent, early), GRACE), rounded);
+    assert_eq!(judge(&rounded, judged(&AvailabilityFinding::Absent, early), GRACE), rounded);
 }
 
 #[test]
 fn a_404_after_the_grace_period_makes_the_version_unavailable() {
     for now in [at(10_900), at(20_000)] {
-        let next = judge(&status(Some(PENDING), Some(10_000)), judged(&Finding::Absent, now), GRACE);
+        let next =
+            judge(&status(Some(PENDING), Some(10_000)), judged(&AvailabilityFinding::Absent, now), GRACE);
         assert_eq!(short(&next), (MISSING.0.into(), MISSING.1.into(), None));
         assert_eq!(next.conditions[0].last_transition_time.0, now);
         assert!(next.conditions[0].message.contains(REFERENCE), "{next:?}");
@@ -130,29 +131,29 @@ fn a_404_after_the_grace_period_makes_the_version_unavailable() {
 #[test]
 fn a_404_changes_nothing_while_the_version_is_unavailable() {
     let before = status(Some(MISSING), None);
-    assert_eq!(judge(&before, judged(&Finding::Absent, at(90_000)), GRACE), before);
+    assert_eq!(judge(&before, judged(&AvailabilityFinding::Absent, at(90_000)), GRACE), before);
 }
 
 #[test]
 fn any_other_error_means_unreachable_whatever_the_status_was() {
-    always(&Finding::Failed("503".into()), UNREACHABLE);
+    always(&AvailabilityFinding::Failed("503".into()), UNREACHABLE);
 }
 
 #[test]
 fn a_missing_digest_is_reported_whatever_the_status_was() {
-    always(&Finding::NoDigest("none".into()), NO_DIGEST);
+    always(&AvailabilityFinding::NoDigest("none".into()), NO_DIGEST);
 }
 
 #[test]
 fn a_missing_registry_is_reported_whatever_the_status_was() {
-    always(&Finding::NoRegistry("none".into()), NOT_CONFIGURED);
+    always(&AvailabilityFinding::NoRegistry("none".into()), NOT_CONFIGURED);
 }
 
 #[test]
 fn a_condition_about_another_reference_does_not_count() {
     let other = "descriptors.example/component-descriptors/acme.org/web@sha256:other";
     for before in [status(Some(PENDING), Some(0)), status(Some(MISSING), None)] {
-        let judged = Judged { reference: other, ..judged(&Finding::Absent, at(50_000)) };
+        let judged = Judged { reference: other, ..judged(&AvailabilityFinding::Absent, at(50_000)) };
         let next = judge(&before, judged, GRACE);
         assert_eq!(short(&next), (PENDING.0.into(), PENDING.1.into(), Some(50_000)), "{before:?}");
     }
@@ -165,7 +166,7 @@ fn a_reference_is_not_found_inside_a_longer_one() {
         for (available, since) in [(PENDING, Some(0)), (MISSING, None)] {
             let mut before = status(Some(available), since);
             before.conditions[0].message = format!("{other} is not in the registry");
-            let next = judge(&before, judged(&Finding::Absent, at(50_000)), GRACE);
+            let next = judge(&before, judged(&AvailabilityFinding::Absent, at(50_000)), GRACE);
             assert_eq!(short(&next), (PENDING.0.into(), PENDING.1.into(), Some(50_000)), "{other}");
         }
     }
@@ -174,7 +175,7 @@ fn a_reference_is_not_found_inside_a_longer_one() {
     {
         let mut before = status(Some(PENDING), Some(10_000));
         before.conditions[0].message = message;
-        assert_eq!(judge(&before, judged(&Finding::Absent, at(10_001)), GRACE), before);
+        assert_eq!(judge(&before, judged(&AvailabilityFinding::Absent, at(10_001)), GRACE), before);
     }
 }
 
@@ -182,23 +183,23 @@ fn a_reference_is_not_found_inside_a_longer_one() {
 fn a_message_without_a_reference_counts_for_its_observed_generation() {
     let mut before = status(Some(PENDING), Some(10_000));
     before.conditions[0].message = "the manifest is not there (yet)".to_owned();
-    assert_eq!(judge(&before, judged(&Finding::Absent, at(10_001)), GRACE), before);
-    let red = judge(&before, judged(&Finding::Absent, at(10_900)), GRACE);
+    assert_eq!(judge(&before, judged(&AvailabilityFinding::Absent, at(10_001)), GRACE), before);
+    let red = judge(&before, judged(&AvailabilityFinding::Absent, at(10_900)), GRACE);
     assert_eq!(short(&red).0, "False");
-    let edited = Judged { generation: 2, ..judged(&Finding::Absent, at(10_900)) };
+    let edited = Judged { generation: 2, ..judged(&AvailabilityFinding::Absent, at(10_900)) };
     assert_eq!(short(&judge(&before, edited, GRACE)), (PENDING.0.into(), PENDING.1.into(), Some(10_900)));
 }
 
 #[test]
 fn a_pending_condition_without_a_start_begins_again() {
-    let next = judge(&status(Some(PENDING), None), judged(&Finding::Absent, at(50_000)), GRACE);
+    let next = judge(&status(Some(PENDING), None), judged(&AvailabilityFinding::Absent, at(50_000)), GRACE);
     assert_eq!(short(&next), (PENDING.0.into(), PENDING.1.into(), Some(50_000)));
 }
 
 #[test]
 fn a_new_reason_keeps_the_transition_time_and_the_grace_period_has_its_own_start() {
     let before = status(Some(UNREACHABLE), None);
-    let next = judge(&before, judged(&Finding::Absent, at(10_000)), GRACE);
+    let next = judge(&before, judged(&AvailabilityFinding::Absent, at(10_000)), GRACE);
     assert_eq!(next.conditions[0].last_transition_time.0, at(100), "Unknown stays Unknown");
     assert_eq!(next.descriptor_missing_since, Some(Time(at(10_000))));
 }
@@ -206,11 +207,11 @@ fn a_new_reason_keeps_the_transition_time_and_the_grace_period_has_its_own_start
 #[test]
 fn the_start_is_rounded_up_so_that_no_fraction_of_the_grace_period_is_lost() {
     let start = Timestamp::new(10_000, 1).unwrap();
-    let pending = judge(&status(None, None), judged(&Finding::Absent, start), GRACE);
+    let pending = judge(&status(None, None), judged(&AvailabilityFinding::Absent, start), GRACE);
     assert_eq!(pending.descriptor_missing_since, Some(Time(at(10_001))));
-    let early = judged(&Finding::Absent, start.checked_add(GRACE).unwrap());
+    let early = judged(&AvailabilityFinding::Absent, start.checked_add(GRACE).unwrap());
     assert_eq!(judge(&pending, early, GRACE), pending);
-    assert_eq!(short(&judge(&pending, judged(&Finding::Absent, at(10_901)), GRACE)).0, "False");
+    assert_eq!(short(&judge(&pending, judged(&AvailabilityFinding::Absent, at(10_901)), GRACE)).0, "False");
 }
 
 #[test]
@@ -219,7 +220,7 @@ fn setting_the_wall_clock_forward_does_not_shorten_the_grace_period() {
     let before = status(Some(PENDING), Some(10_000));
     let seen = |seconds| Judged {
         seen_missing_for: Some(Duration::from_secs(seconds)),
-        ..judged(&Finding::Absent, at(13_600))
+        ..judged(&AvailabilityFinding::Absent, at(13_600))
     };
     assert_eq!(judge(&before, seen(300), GRACE), before);
     assert_eq!(short(&judge(&before, seen(900), GRACE)).0, "False");
@@ -227,7 +228,9 @@ fn setting_the_wall_clock_forward_does_not_shorten_the_grace_period() {
 
 #[test]
 fn the_observed_generation_is_that_of_the_checked_spec() {
-    for (finding, before) in [(Finding::Absent, Some(PENDING)), (Finding::Absent, Some(MISSING))] {
+    for (finding, before) in
+        [(AvailabilityFinding::Absent, Some(PENDING)), (AvailabilityFinding::Absent, Some(MISSING))]
+    {
         let before = status(before, Some(10_000));
         let judged = Judged { generation: 7, ..judged(&finding, at(10_001)) };
         let next = judge(&before, judged, GRACE);
@@ -341,7 +344,7 @@ fn the_descriptor_name_is_taken_from_the_repository_of_the_component() {
         ["web", "component-descriptors", "some/component-descriptors/", "my-component-descriptors/web"]
     {
         assert!(
-            matches!(of(repository), Err(Finding::Failed(why)) if why.contains("set spec.componentName"))
+            matches!(of(repository), Err(AvailabilityFinding::Failed(why)) if why.contains("set spec.componentName"))
         );
     }
 }
@@ -406,7 +409,7 @@ fn the_prefix_is_what_precedes_the_name_in_the_repository_unless_the_namespace_i
             version.spec.namespace = namespace.map(Into::into);
         });
         let wanted = wanted.map(|prefix| format!("{prefix}component-descriptors/acme.org/web")).ok_or_else(|| {
-            Finding::Failed(format!(
+            AvailabilityFinding::Failed(format!(
                 "spec.repository {repository:?} does not end with the component name \"acme.org/web\": correct one of them"
             ))
         });
@@ -484,7 +487,10 @@ fn invalid_input_is_a_finding_that_names_the_fault() {
     for (change, label, says) in rows {
         let finding = subject(&cache, &version(change)).unwrap_err();
         assert_eq!(finding.label(), label, "{finding:?}");
-        let (Finding::NoDigest(why) | Finding::NoRegistry(why) | Finding::Failed(why)) = &finding else {
+        let (AvailabilityFinding::NoDigest(why)
+        | AvailabilityFinding::NoRegistry(why)
+        | AvailabilityFinding::Failed(why)) = &finding
+        else {
             panic!("{finding:?}")
         };
         assert!(why.contains(says), "{why}");
@@ -554,7 +560,7 @@ impl Play {
     }
 
     /// Ends the requested check with this finding.
-    fn result(&mut self, finding: Finding) -> AvailabilityStep {
+    fn result(&mut self, finding: AvailabilityFinding) -> AvailabilityStep {
         let subject = subject(&self.cache, &self.version).unwrap();
         let (at, wall) = (self.moment, self.now().wall);
         let recheck = self.version.recheck.clone();
@@ -597,12 +603,12 @@ fn a_new_version_is_checked_at_once_and_then_periodically() {
     let mut play = Play::new(status(None, None));
     assert!(play.asks());
     assert!(matches!(play.settle(), AvailabilityStep::Wait(Some(_))), "it asks once at a time");
-    let first = until(&play.result(Finding::Present));
+    let first = until(&play.result(AvailabilityFinding::Present));
     assert_eq!((&*play.reason(), play.writes), ("DescriptorAvailable", 1));
     assert!(first <= Moment::START + INTERVAL);
     play.moment = first;
     assert!(play.asks());
-    let second = until(&play.result(Finding::Present));
+    let second = until(&play.result(AvailabilityFinding::Present));
     assert_eq!(
         (second.duration_since(first), play.writes),
         (INTERVAL, 1),
@@ -614,13 +620,13 @@ fn a_new_version_is_checked_at_once_and_then_periodically() {
 fn a_missing_descriptor_is_checked_at_the_end_of_the_grace_period() {
     let mut play = Play::new(status(None, None));
     assert!(play.asks());
-    let mut wait = play.result(Finding::Absent);
+    let mut wait = play.result(AvailabilityFinding::Absent);
     assert_eq!(play.reason(), "DescriptorMissingPending");
     let mut last = Moment::START;
     while until(&wait) < Moment::START + GRACE {
         play.moment = until(&wait);
         assert!(play.asks());
-        wait = play.result(Finding::Absent);
+        wait = play.result(AvailabilityFinding::Absent);
         assert_eq!(play.reason(), "DescriptorMissingPending");
         assert!(until(&wait) > last);
         last = until(&wait);
@@ -632,7 +638,7 @@ fn a_missing_descriptor_is_checked_at_the_end_of_the_grace_period() {
     );
     play.moment = Moment::START + GRACE;
     assert!(play.asks());
-    play.result(Finding::Absent);
+    play.result(AvailabilityFinding::Absent);
     assert_eq!((&*play.reason(), play.writes), ("DescriptorMissing", 2));
 }
 
@@ -640,18 +646,18 @@ fn a_missing_descriptor_is_checked_at_the_end_of_the_grace_period() {
 fn the_grace_period_survives_a_restart() {
     let mut play = Play::new(status(None, None));
     assert!(play.asks());
-    play.result(Finding::Absent);
+    play.result(AvailabilityFinding::Absent);
     play.wait(Duration::from_secs(880));
     play.restart();
     let mut wait = play.settle();
     // The check may have been due while no process was running.
     if matches!(wait, AvailabilityStep::Ask { .. }) {
-        wait = play.result(Finding::Absent);
+        wait = play.result(AvailabilityFinding::Absent);
     }
     play.moment = until(&wait);
     assert_eq!(play.moment, moment(20));
     assert!(play.asks());
-    play.result(Finding::Absent);
+    play.result(AvailabilityFinding::Absent);
     assert_eq!(play.reason(), "DescriptorMissing");
 }
 
@@ -659,14 +665,14 @@ fn the_grace_period_survives_a_restart() {
 fn a_jump_of_the_clock_does_not_shorten_a_grace_period_that_an_earlier_process_began() {
     let mut play = Play::new(status(None, None));
     assert!(play.asks());
-    play.result(Finding::Absent);
+    play.result(AvailabilityFinding::Absent);
     play.wait(Duration::from_secs(100));
     play.restart();
-    play.result(Finding::Absent);
+    play.result(AvailabilityFinding::Absent);
     play.wall += Duration::from_hours(24);
     for (seconds, reason) in [(799, "DescriptorMissingPending"), (800, "DescriptorMissing")] {
         play.moment = moment(seconds);
-        play.result(Finding::Absent);
+        play.result(AvailabilityFinding::Absent);
         assert_eq!(play.reason(), reason);
     }
 }
@@ -685,13 +691,13 @@ fn each_value_of_the_recheck_annotation_causes_one_check_even_after_a_restart() 
     play.memory.checked(Checked {
         mark: subject.mark,
         recheck: Some("1".into()),
-        finding: Finding::Present,
+        finding: AvailabilityFinding::Present,
         at: now.moment,
         wall: now.wall,
     });
     assert!(play.asks());
     assert_eq!(play.observed().as_deref(), Some("1"));
-    assert!(matches!(play.result(Finding::Present), AvailabilityStep::Wait(_)));
+    assert!(matches!(play.result(AvailabilityFinding::Present), AvailabilityStep::Wait(_)));
     assert_eq!(play.observed().as_deref(), Some("2"));
     play.restart();
     assert!(matches!(play.settle(), AvailabilityStep::Wait(_)));
@@ -704,7 +710,7 @@ fn a_recheck_is_not_repeated_forever_if_another_client_resets_the_status() {
     let mut play = Play::new(status(Some(AVAILABLE), None));
     play.version.recheck = Some("1".into());
     assert!(play.asks());
-    play.result(Finding::Present);
+    play.result(AvailabilityFinding::Present);
     edit(&mut play.version.status, |status| status.observed_recheck = None);
     assert!(matches!(play.settle(), AvailabilityStep::Wait(_)));
 }
@@ -726,17 +732,17 @@ fn a_created_changed_or_deleted_registry_causes_a_check_at_once() {
     assert_eq!(play.reason(), "RegistryNotConfigured");
     play.cache = cache(Some("descriptors.example"));
     assert!(play.asks(), "it appeared");
-    assert!(matches!(play.result(Finding::Failed("no".into())), AvailabilityStep::Wait(_)));
+    assert!(matches!(play.result(AvailabilityFinding::Failed("no".into())), AvailabilityStep::Wait(_)));
     // A version that was not checked since the start reacts to changes as well.
     play.restart();
     if play.asks() {
-        play.result(Finding::Failed("no".into()));
+        play.result(AvailabilityFinding::Failed("no".into()));
     }
     let mut changed = registry("edge", "a-descriptors", "descriptors.example");
     changed.metadata.generation = Some(2);
     play.cache.insert(CachedRegistry::from(&changed));
     assert!(play.asks(), "it changed");
-    play.result(Finding::Present);
+    play.result(AvailabilityFinding::Present);
     play.cache = cache(None);
     assert_eq!(play.settle(), AvailabilityStep::Wait(None));
     assert_eq!(play.reason(), "RegistryNotConfigured");
@@ -753,7 +759,7 @@ fn a_result_for_an_earlier_descriptor_is_ignored() {
     play.memory.checked(Checked {
         mark: before.mark,
         recheck: None,
-        finding: Finding::Present,
+        finding: AvailabilityFinding::Present,
         at: now.moment,
         wall: now.wall,
     });
@@ -765,11 +771,11 @@ fn a_result_for_an_earlier_descriptor_is_ignored() {
 fn a_changed_spec_is_checked_at_once() {
     let mut play = Play::new(status(Some(AVAILABLE), None));
     if play.asks() {
-        play.result(Finding::Present);
+        play.result(AvailabilityFinding::Present);
     }
     play.version.meta.generation = 2;
     assert!(play.asks());
-    play.result(Finding::Present);
+    play.result(AvailabilityFinding::Present);
     assert_eq!(play.version.status.get().conditions[0].observed_generation, Some(2));
     assert!(matches!(play.settle(), AvailabilityStep::Wait(_)));
 }
@@ -821,7 +827,7 @@ fn a_waiting_version_asks_for_a_better_place_once_after_an_edit() {
     play.version.recheck = Some("1".into());
     assert_eq!(lane(play.settle()), Some(Lane::Soon));
     assert_eq!(lane(play.settle()), None);
-    play.result(Finding::Present);
+    play.result(AvailabilityFinding::Present);
     play.version.meta.generation = 2;
     assert_eq!(lane(play.settle()), Some(Lane::Soon));
 }
@@ -867,7 +873,7 @@ fn restarts_every_minute_still_check_each_version_once_per_interval() {
             loop {
                 if play.asks() {
                     times.push(u64::from(minute) * 60 + play.moment.since_start().as_secs());
-                    play.result(Finding::Present);
+                    play.result(AvailabilityFinding::Present);
                 }
                 let wait = until(&play.settle());
                 if wait >= moment(50) {
@@ -994,7 +1000,7 @@ fn restart_loop(many: u32) -> Loop {
                 }
                 let play = &mut plays[number];
                 play.moment = now;
-                let step = play.result(Finding::Present);
+                let step = play.result(AvailabilityFinding::Present);
                 asks.entry(until(&step)).or_default().push(number);
                 let real = Duration::from_secs(60) * life + now.since_start();
                 gaps.push(real.saturating_sub(last[number]));
@@ -1106,19 +1112,19 @@ proptest! {
                         continue;
                     }
                     let finding = match number {
-                        0 => Finding::Present,
-                        1 => Finding::Failed("503".into()),
-                        _ => Finding::Absent,
+                        0 => AvailabilityFinding::Present,
+                        1 => AvailabilityFinding::Failed("503".into()),
+                        _ => AvailabilityFinding::Absent,
                     };
                     unbroken = match finding {
-                        Finding::Absent => {
+                        AvailabilityFinding::Absent => {
                             let reference = subject(&play.cache, &play.version).unwrap().reference();
                             Some(unbroken.filter(|(of, _)| *of == reference).unwrap_or((reference, real)))
                         }
                         _ => None,
                     };
                     play.result(finding.clone());
-                    if finding == Finding::Present {
+                    if finding == AvailabilityFinding::Present {
                         prop_assert_eq!(play.reason(), "DescriptorAvailable");
                     }
                     if let Some(value) = &play.version.recheck {

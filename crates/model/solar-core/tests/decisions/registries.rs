@@ -5,7 +5,9 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api as api;
 use solar_core::reference_grant::CachedGrant;
-use solar_core::registry::{CachedRegistry, Checked, Extent, Finding, Memory, RegistryStep, Scope, next};
+use solar_core::registry::{
+    CachedRegistry, Checked, Extent, Memory, RegistryFinding, RegistryStep, Scope, next,
+};
 use solar_core::reporting::condition::Wanted;
 use solar_core::store::cache::Cache;
 use solar_core::targets::CachedTarget;
@@ -65,7 +67,7 @@ impl Play {
     }
 
     /// Performs the check that is due `now`.
-    fn check(&mut self, now: u64, finding: &Finding) {
+    fn check(&mut self, now: u64, finding: &RegistryFinding) {
         let RegistryStep::Check(scope, extent) = self.step(now) else { panic!("no check is due") };
         let checked = Checked::new(&self.cached(), &scope, extent, finding, SECRET);
         self.memory.checked(checked, seconds(now), INTERVAL, 0.0);
@@ -82,12 +84,12 @@ impl Play {
 fn each_finding_has_its_reason_and_only_a_missing_deletion_leaves_the_registry_ready() {
     let cause = || "the cause".to_owned();
     let table = [
-        (Finding::Works, "True Ready", ""),
-        (Finding::NoDeletion(cause()), "True DeletionUnsupported", ""),
-        (Finding::Unreachable(cause().into()), "False Unreachable", "Reconciling"),
-        (Finding::NoLogin(cause()), "False LoginFailed", "Reconciling"),
-        (Finding::NoPush(cause()), "False PushFailed", "Reconciling"),
-        (Finding::DeletionRefused(cause()), "False DeletionFailed", "Reconciling"),
+        (RegistryFinding::Works, "True Ready", ""),
+        (RegistryFinding::NoDeletion(cause()), "True DeletionUnsupported", ""),
+        (RegistryFinding::Unreachable(cause().into()), "False Unreachable", "Reconciling"),
+        (RegistryFinding::NoLogin(cause()), "False LoginFailed", "Reconciling"),
+        (RegistryFinding::NoPush(cause()), "False PushFailed", "Reconciling"),
+        (RegistryFinding::DeletionRefused(cause()), "False DeletionFailed", "Reconciling"),
     ];
     for (finding, ready, progress) in table {
         let mut play = Play::new(with_target(), charts());
@@ -97,7 +99,11 @@ fn each_finding_has_its_reason_and_only_a_missing_deletion_leaves_the_registry_r
         let conditions = play.registry.status.unwrap().conditions;
         let others: Vec<&str> = conditions.iter().skip(1).map(|it| &*it.type_).collect();
         assert_eq!(others.join(" "), progress, "{finding:?}");
-        assert_eq!(conditions[0].message.contains("the cause"), finding != Finding::Works, "{finding:?}");
+        assert_eq!(
+            conditions[0].message.contains("the cause"),
+            finding != RegistryFinding::Works,
+            "{finding:?}"
+        );
     }
 }
 
@@ -118,7 +124,7 @@ fn push_and_deletion_are_only_checked_if_a_target_may_render_to_the_registry() {
 #[test]
 fn a_registry_is_checked_once_an_hour_and_its_secret_is_read_every_five_minutes() {
     let mut play = Play::new(with_target(), charts());
-    play.check(0, &Finding::Works);
+    play.check(0, &RegistryFinding::Works);
     assert_eq!(play.step(0), RegistryStep::Wait(Some(seconds(300))));
     assert_eq!(play.step(300), RegistryStep::Check(in_berlin(), Extent::IfNewSecret(SECRET)));
     play.memory.same_secret(seconds(300));
@@ -137,15 +143,15 @@ fn failed_checks_are_repeated_after_five_seconds_to_five_minutes() {
     let mut play = Play::new(with_target(), charts());
     let mut now = 0;
     for wait in [5, 10, 20, 40, 80, 160, 300, 300] {
-        play.check(now, &Finding::Unreachable("away".to_owned().into()));
+        play.check(now, &RegistryFinding::Unreachable("away".to_owned().into()));
         now += wait;
         assert_eq!(play.step(now - 1), RegistryStep::Wait(Some(seconds(now))));
         assert_eq!(play.step(now), RegistryStep::Check(in_berlin(), Extent::Full));
     }
-    play.check(now, &Finding::Works);
+    play.check(now, &RegistryFinding::Works);
     play.step(now);
     assert_eq!(play.ready(), "True Ready");
-    play.check(now + 3_600, &Finding::Unreachable("away".to_owned().into()));
+    play.check(now + 3_600, &RegistryFinding::Unreachable("away".to_owned().into()));
     assert_eq!(play.step(now + 3_600), RegistryStep::Wait(Some(seconds(now + 3_605))), "it starts over");
 }
 
@@ -153,17 +159,17 @@ fn failed_checks_are_repeated_after_five_seconds_to_five_minutes() {
 #[test]
 fn refused_pushes_cause_fewer_and_fewer_checks_as_long_as_these_succeed() {
     let mut play = Play::new(with_target(), charts());
-    play.check(0, &Finding::Works);
+    play.check(0, &RegistryFinding::Works);
     let mut now = 0;
     for wait in [10, 20, 40, 80] {
         play.memory.used(false, seconds(now + wait - 1));
         assert!(matches!(play.step(now + wait - 1), RegistryStep::Wait(_)), "{wait}");
         now += wait;
         assert_eq!(play.step(now), RegistryStep::Check(in_berlin(), Extent::WithManifest));
-        play.check(now, &Finding::Works);
+        play.check(now, &RegistryFinding::Works);
     }
     play.memory.used(false, seconds(now + 160));
-    play.check(now + 160, &Finding::NoDeletion("the cause".to_owned()));
+    play.check(now + 160, &RegistryFinding::NoDeletion("the cause".to_owned()));
     play.memory.used(false, seconds(now + 170));
     assert_eq!(
         play.step(now + 170),
@@ -176,7 +182,7 @@ fn refused_pushes_cause_fewer_and_fewer_checks_as_long_as_these_succeed() {
 fn successful_pushes_cause_no_check_if_only_deletion_fails() {
     let mut play = Play::new(with_target(), charts());
     for now in [0, 5, 15, 35] {
-        play.check(now, &Finding::DeletionRefused("the cause".to_owned()));
+        play.check(now, &RegistryFinding::DeletionRefused("the cause".to_owned()));
     }
     play.memory.used(true, seconds(60));
     assert_eq!(play.step(60), RegistryStep::Wait(Some(seconds(75))));
@@ -202,7 +208,7 @@ fn a_changed_spec_another_object_and_the_first_target_lead_to_a_check_at_once() 
     ];
     for (number, change) in changes.into_iter().enumerate() {
         let mut play = Play::new(Cache::default(), charts());
-        play.check(0, &Finding::Works);
+        play.check(0, &RegistryFinding::Works);
         assert!(matches!(play.step(1), RegistryStep::Wait(Some(_))), "{number}");
         change(&mut play);
         assert!(matches!(play.step(1), RegistryStep::Check(_, Extent::Full)), "{number}");
@@ -244,7 +250,7 @@ fn a_registry_is_not_ready_while_its_signing_secret_cannot_be_used() {
     let mut signing = charts();
     signing.spec.signing_secret_ref = serde_json::from_value(serde_json::json!({ "name": "keys" })).unwrap();
     let mut play = Play::new(with_target(), signing);
-    play.check(0, &Finding::Works);
+    play.check(0, &RegistryFinding::Works);
     for (interval, fault, ready) in [
         (Some(INTERVAL), Some("it does not exist"), "False PushFailed"),
         (Some(INTERVAL), None, "True Ready"),

@@ -8,7 +8,7 @@ use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::counted;
 use solar_core::targets::{CachedTarget, message_of};
 
-use super::{Finding, Severity};
+use super::{FleetFinding, Severity};
 use crate::phase::Phase;
 use crate::{Snapshot, advice};
 
@@ -75,7 +75,7 @@ fn joined(holds: Holds<'_>) -> Vec<Group<'_>> {
     groups
 }
 
-pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<Finding> {
+pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<FleetFinding> {
     let mut groups = Holds::new();
     for target in snapshot.cache.targets.iter().filter(|it| !it.holds.is_empty() && !it.meta.terminating) {
         let name = &target.meta.name;
@@ -107,7 +107,7 @@ pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<Finding> {
             )
         });
         let message = item.map(message_of).into_iter().chain(also).chain(left).collect();
-        let finding = Finding::of_release(severity, release, message);
+        let finding = FleetFinding::of_release(severity, release, message);
         let running: Vec<_> =
             targets.iter().filter(|it| !it.suspended).map(|it| it.meta.name.clone()).collect();
         let targets: Vec<_> = targets.iter().map(|it| it.meta.name.clone()).collect();
@@ -116,7 +116,7 @@ pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<Finding> {
             HoldReason::RemovalDelay => advice::removal(&running, false),
             _ => advice::hold(release, reason, &targets),
         };
-        Finding {
+        FleetFinding {
             advice: Some(advice),
             // The user did not ask for this wait: the controller suspects that the removal is a mistake.
             needs_attention: finding.needs_attention || reason.awaits_confirmation(),

@@ -37,7 +37,7 @@ use crate::{Cause, Explanation, Notice, Object, Snapshot};
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
-pub struct Finding {
+pub struct FleetFinding {
     /// How much it matters.
     pub severity: Severity,
     /// What has to change. It is empty if the message names it.
@@ -70,7 +70,7 @@ fn as_texts<S: Serializer>(names: &[ObjectName], to: S) -> Result<S::Ok, S::Erro
     to.collect_seq(names.iter().map(ToString::to_string))
 }
 
-impl Finding {
+impl FleetFinding {
     fn new(severity: Severity, subject: String, message: String) -> Self {
         Self {
             severity,
@@ -109,14 +109,14 @@ impl Finding {
     }
 }
 
-impl Finding {
+impl FleetFinding {
     /// Returns a warning about the findings themselves, such as a kind that could not be read.
     pub fn incomplete(message: String) -> Self {
         Self::new(Severity::Warning, String::new(), message)
     }
 }
 
-impl From<&Notice> for Finding {
+impl From<&Notice> for FleetFinding {
     fn from(notice: &Notice) -> Self {
         // With an outdated CRD, the controller delivers nothing of its kind.
         let severity = if notice.advice == advice::crds() { Severity::Stuck } else { Severity::Warning };
@@ -143,7 +143,7 @@ pub fn findings(
     explained: &[Explanation],
     examples: bool,
     now: Timestamp,
-) -> Vec<Finding> {
+) -> Vec<FleetFinding> {
     let (mut found, mut holds) = (outages::of(snapshot, now), holds::of(snapshot, now));
     let obstacles = snapshot.obstacles();
     // The place of each cause in `found`. Targets that fail for the same reason may name different objects.
@@ -159,10 +159,10 @@ pub fn findings(
             effects.entry((at, "This also stalls the rollout of")).or_default().push(release);
             continue;
         }
-        let mut finding = Finding::explained(&snapshot.cache, explanation);
+        let mut finding = FleetFinding::explained(&snapshot.cache, explanation);
         finding.is_sampled = examples && !finding.targets.is_empty();
         // This explanation knows more than the hold of its Release, which knows all the Targets.
-        let is_about = |it: &Finding| {
+        let is_about = |it: &FleetFinding| {
             it.severity == finding.severity
                 && explanation.path.iter().any(|step| it.object.as_ref() == Some(&step.object))
         };
@@ -201,7 +201,7 @@ pub fn findings(
 }
 
 /// Returns the place of the finding that keeps a Target of `stall` from taking any change.
-fn cause_of(stall: &Stall, found: &[Finding]) -> Option<usize> {
+fn cause_of(stall: &Stall, found: &[FleetFinding]) -> Option<usize> {
     let stopped = stall.targets.iter().filter(|_| stall.reason == Stall::STOPPED);
     let stopped: Vec<_> = stopped.map(|it| target_name(it, "")).collect();
     found.iter().position(|it| {
@@ -231,7 +231,7 @@ fn is_told_otherwise(snapshot: &Snapshot, explanation: &Explanation) -> bool {
 }
 
 /// Returns how many findings there are of each severity, such as `1 outage, 2 warnings`.
-pub fn tally(findings: &[Finding]) -> String {
+pub fn tally(findings: &[FleetFinding]) -> String {
     let counts = Severity::ALL
         .map(|severity| (severity, findings.iter().filter(|it| it.severity == severity).count()));
     let parts =

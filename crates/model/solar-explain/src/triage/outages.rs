@@ -10,7 +10,7 @@ use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Chart, TroubleKind};
 
-use super::{Finding, Severity};
+use super::{FleetFinding, Severity};
 use crate::fleet::State;
 use crate::phase::Phase;
 use crate::{Cause, Explanation, Snapshot, advice};
@@ -93,9 +93,9 @@ pub(super) fn failing_releases(cache: &Cache, now: Timestamp) -> BTreeSet<&Objec
     failing
 }
 
-pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<Finding> {
+pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<FleetFinding> {
     let search = Search { snapshot, names: Names::of(&snapshot.cache), now };
-    let mut found: BTreeMap<Key<'_>, Finding> = BTreeMap::new();
+    let mut found: BTreeMap<Key<'_>, FleetFinding> = BTreeMap::new();
     for (target, state) in snapshot.shown_targets().filter(|(_, state)| state.phase != Phase::Ready) {
         for (key, chart) in search.keys(target, &state) {
             let finding = found.entry(key).or_insert_with_key(|key| search.first(key, target, &state, chart));
@@ -155,13 +155,20 @@ impl<'a> Search<'a> {
     }
 
     /// Returns the finding as its first Target shows it.
-    fn first(&self, key: &Key<'_>, target: &ObjectName, state: &State, chart: Option<&Chart>) -> Finding {
+    fn first(
+        &self,
+        key: &Key<'_>,
+        target: &ObjectName,
+        state: &State,
+        chart: Option<&Chart>,
+    ) -> FleetFinding {
         let explanation = self.snapshot.explain_cluster(target).filter(Explanation::is_broken);
-        let of_target =
-            |message: &str| Finding::new(Severity::Outage, format!("Target {target}"), message.to_owned());
+        let of_target = |message: &str| {
+            FleetFinding::new(Severity::Outage, format!("Target {target}"), message.to_owned())
+        };
         let finding = match (key, chart) {
             (Key::Release(release), Some(chart)) => {
-                Finding::of_release(Severity::Outage, release, chart.describe_problem("It"))
+                FleetFinding::of_release(Severity::Outage, release, chart.describe_problem("It"))
             }
             // The state only has the start of the message.
             (Key::Cluster(message), _) if *message != state.message => of_target(message),
@@ -179,7 +186,7 @@ impl<'a> Search<'a> {
             (_, Some(chart)) if chart.is_unhealthy() => Some(advice::unhealthy(target)),
             _ => None,
         };
-        Finding {
+        FleetFinding {
             reported_at: explanation.as_ref().and_then(Explanation::reported_at),
             advice: own.or_else(|| explanation.as_ref().map(advice::of)),
             ..finding

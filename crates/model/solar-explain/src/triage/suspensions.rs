@@ -5,33 +5,33 @@ use solar_core::release::CachedRelease;
 use solar_core::rollout::target_name;
 use solar_core::store::cache::Cache;
 
-use super::{Finding, Severity};
+use super::{FleetFinding, Severity};
 use crate::advice;
 
-pub(super) fn of(cache: &Cache) -> impl Iterator<Item = Finding> {
+pub(super) fn of(cache: &Cache) -> impl Iterator<Item = FleetFinding> {
     cache.releases.iter().filter_map(|it| left_behind(it)).chain(ignored(cache))
 }
 
-fn left_behind(release: &CachedRelease) -> Option<Finding> {
+fn left_behind(release: &CachedRelease) -> Option<FleetFinding> {
     let behind = release.status.get().suspended.into_iter().filter(|it| it.behind);
     let targets: Vec<_> = behind.map(|it| target_name(&it.target, "")).collect();
     let message = "Suspended Targets lack its last change".to_owned();
-    (!targets.is_empty()).then(|| Finding {
+    (!targets.is_empty()).then(|| FleetFinding {
         advice: Some(advice::suspension("Resume them.", "resume", &targets)),
         targets,
-        ..Finding::of_release(Severity::Waiting, &release.meta.name, message)
+        ..FleetFinding::of_release(Severity::Waiting, &release.meta.name, message)
     })
 }
 
-fn ignored(cache: &Cache) -> Option<Finding> {
+fn ignored(cache: &Cache) -> Option<FleetFinding> {
     let wrong = cache.targets.iter().filter(|it| it.has_wrong_suspension);
     let targets: Vec<_> = wrong.map(|it| it.meta.name.clone()).collect();
     let subject = format!("Target {}", targets.first()?);
     let message =
         format!("It is not suspended, because its annotation {SUSPEND_ANNOTATION} is not exactly \"true\"");
-    Some(Finding {
+    Some(FleetFinding {
         advice: Some(advice::suspension("Suspend it, or remove the annotation.", "suspend", &targets)),
         targets,
-        ..Finding::new(Severity::Warning, subject, message)
+        ..FleetFinding::new(Severity::Warning, subject, message)
     })
 }

@@ -6,7 +6,7 @@ use solar_core::release::QUOTES_FAILURE;
 use solar_core::store::table::IndexKey;
 use solar_core::targets::REMOVAL_FOLLOWS;
 
-use super::{Finding, Severity};
+use super::{FleetFinding, Severity};
 use crate::{Snapshot, advice, releases};
 
 /// Returns the severity of a condition of a Release, unless the explanation of that Release covers it.
@@ -25,7 +25,7 @@ fn severity(Condition { type_, reason, message, .. }: &Condition) -> Option<Seve
 }
 
 /// Returns the findings that the `known` ones lack.
-pub(super) fn of(snapshot: &Snapshot, known: &[Finding]) -> Vec<Finding> {
+pub(super) fn of(snapshot: &Snapshot, known: &[FleetFinding]) -> Vec<FleetFinding> {
     let mut found = Vec::new();
     for release in snapshot.cache.releases.iter() {
         let name = &release.meta.name;
@@ -35,14 +35,15 @@ pub(super) fn of(snapshot: &Snapshot, known: &[Finding]) -> Vec<Finding> {
             // A Target that is losing the Release has no binding.
             let is_unseen = severity == Severity::Loss
                 || bindings.any(|it| releases::is_unseen(snapshot, &it.target.namespace));
-            let finding = Finding::of_release(severity, name, condition.message);
+            let finding = FleetFinding::of_release(severity, name, condition.message);
             // The warning about a selector or a stage has no subject, and is another matter.
-            let is_same = |it: &Finding| {
+            let is_same = |it: &FleetFinding| {
                 !it.subject.is_empty() && (it.severity, &it.object) == (severity, &finding.object)
             };
-            let is_included = |it: &Finding| it.severity == severity && it.other_releases.contains(name);
+            let is_included = |it: &FleetFinding| it.severity == severity && it.other_releases.contains(name);
             if is_unseen && !known.iter().any(|it| is_same(it) || is_included(it)) {
-                found.push(Finding { advice: Some(advice::on_unseen_target(name, severity)), ..finding });
+                found
+                    .push(FleetFinding { advice: Some(advice::on_unseen_target(name, severity)), ..finding });
             }
         }
     }

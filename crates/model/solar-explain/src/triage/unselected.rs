@@ -9,7 +9,7 @@ use solar_core::naming::selector;
 use solar_core::profile::{self, CachedProfile};
 use solar_core::targets::CachedTarget;
 
-use super::{Finding, Severity};
+use super::{FleetFinding, Severity};
 use crate::{Snapshot, advice};
 
 type Labels = BTreeMap<String, String>;
@@ -43,7 +43,7 @@ fn profiles<'a>(snapshot: &'a Snapshot, target: &ObjectName) -> Vec<&'a CachedPr
     all.into_iter().map(|(_, it)| it).collect()
 }
 
-pub(super) fn of(snapshot: &Snapshot) -> Vec<Finding> {
+pub(super) fn of(snapshot: &Snapshot) -> Vec<FleetFinding> {
     let empty = snapshot.states.iter().filter(|(_, state)| state.reason == NO_RELEASE_BINDINGS);
     // A Target that is losing its Releases has a finding for each.
     let empty =
@@ -69,8 +69,8 @@ pub(super) fn of(snapshot: &Snapshot) -> Vec<Finding> {
         let own = if own.is_empty() { "none".to_owned() } else { own.join(", ") };
         let message = format!("It gets no Release, because no selector matches its labels ({own})");
         let targets: Vec<_> = targets.iter().map(|it| it.meta.name.clone()).collect();
-        let finding = Finding::new(Severity::Warning, format!("Target {}", targets[0]), message);
-        Finding { advice: Some(advice::labels(&targets, &labels, release)), targets, ..finding }
+        let finding = FleetFinding::new(Severity::Warning, format!("Target {}", targets[0]), message);
+        FleetFinding { advice: Some(advice::labels(&targets, &labels, release)), targets, ..finding }
     };
     groups.into_iter().map(finding).collect()
 }

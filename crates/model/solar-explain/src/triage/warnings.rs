@@ -10,21 +10,21 @@ use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::target_report::trust;
 
-use super::{Finding, Severity};
+use super::{FleetFinding, Severity};
 use crate::{Object, Snapshot, releases};
 
 /// The message for a Release without any binding.
 pub(crate) const UNBOUND: &str =
     "It is bound to no Target: give it a spec.targetSelector that matches one, such as {} for all Targets";
 
-pub(super) fn of(snapshot: &Snapshot) -> Vec<Finding> {
+pub(super) fn of(snapshot: &Snapshot) -> Vec<FleetFinding> {
     let cache = &snapshot.cache;
-    let misses = misses(cache).map(|it| Finding {
+    let misses = misses(cache).map(|it| FleetFinding {
         object: Some(Object::new("Release", it.release)),
-        ..Finding::new(Severity::Warning, String::new(), it.sentence)
+        ..FleetFinding::new(Severity::Warning, String::new(), it.sentence)
     });
     let sentences = [reference_grant::warnings(cache), trust::warnings(cache)].concat();
-    let sentences = sentences.into_iter().map(|it| Finding::new(Severity::Warning, String::new(), it));
+    let sentences = sentences.into_iter().map(|it| FleetFinding::new(Severity::Warning, String::new(), it));
     let sees_bindings =
         ["ReleaseBinding", "Profile"].iter().all(|kind| snapshot.listing(kind) == Some(&Ok(())));
     let unbound = cache.releases.iter().filter(|it| {
@@ -32,13 +32,14 @@ pub(super) fn of(snapshot: &Snapshot) -> Vec<Finding> {
             && snapshot.shows("ReleaseBinding", Some(&it.meta.name.namespace))
             && is_forgotten(cache, it)
     });
-    let unbound = unbound.map(|it| Finding::of_release(Severity::Warning, &it.meta.name, UNBOUND.to_owned()));
+    let unbound =
+        unbound.map(|it| FleetFinding::of_release(Severity::Warning, &it.meta.name, UNBOUND.to_owned()));
     let selecting = cache.releases.iter().map(|it| ("Release", &it.meta.name));
     let selecting = selecting.chain(cache.profiles.iter().map(|it| ("Profile", &it.meta.name)));
     let empty = selecting.filter_map(|(kind, name)| {
         let finding =
-            Finding::new(Severity::Warning, String::new(), releases::empty_selector(cache, kind, name)?);
-        Some(Finding { object: Some(Object::new(kind, name)), ..finding })
+            FleetFinding::new(Severity::Warning, String::new(), releases::empty_selector(cache, kind, name)?);
+        Some(FleetFinding { object: Some(Object::new(kind, name)), ..finding })
     });
     misses.chain(empty).chain(sentences).chain(unbound).collect()
 }

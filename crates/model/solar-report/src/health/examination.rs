@@ -11,7 +11,7 @@ use crate::objects::HelmRelease;
 use crate::report::fit;
 use crate::skipped_hooks;
 use crate::trouble::after;
-use crate::verdict::{Case, Finding, Kind, Verdict, judge, worst};
+use crate::verdict::{Case, CaseResult, HealthFinding, Kind, judge, worst};
 use crate::workload::Id;
 
 /// The lag between the watches once Helm has waited for the Pods, and so has seen their workload change.
@@ -22,7 +22,7 @@ const AFTER_WAIT: SignedDuration = SignedDuration::from_secs(2);
 pub(super) struct Excuse {
     /// The version and the values.
     attempt: [Option<String>; 2],
-    finding: Finding,
+    finding: HealthFinding,
 }
 
 impl Excuse {
@@ -71,10 +71,10 @@ impl Examination<'_> {
             verdicts.extend(
                 self.of_other_kinds(inner)
                     .into_iter()
-                    .map(|it| Verdict { finding: Some(it), ..Verdict::default() }),
+                    .map(|it| CaseResult { finding: Some(it), ..CaseResult::default() }),
             );
             // A workload may need the degraded one, as a server needs its database.
-            let is_needy = |it: &Verdict| {
+            let is_needy = |it: &CaseResult| {
                 it.finding.as_ref().is_some_and(|it| matches!(it.kind, Kind::Failing | Kind::Struggling))
             };
             let own = self.degradation(&verdicts);
@@ -140,7 +140,7 @@ impl Examination<'_> {
     }
 
     /// Returns the trouble of CronJobs, and of the objects that `healthCheckExprs` judges.
-    fn of_other_kinds(&mut self, inner: &HelmRelease) -> Vec<Finding> {
+    fn of_other_kinds(&mut self, inner: &HelmRelease) -> Vec<HealthFinding> {
         let Workloads { runs, checked, installed, lost_nodes, .. } = &*self.workloads;
         let seen = installed.get(&inner.common.name).map(|(_, at)| *at);
         let ended = inner.common.ready.iter().filter_map(|it| it.since).chain(seen).min();
@@ -157,7 +157,7 @@ impl Examination<'_> {
     }
 
     /// Returns the finding of a degraded workload. For a moment, the two watches can make a crash look like one.
-    fn degradation(&self, verdicts: &[Verdict]) -> Option<Finding> {
+    fn degradation(&self, verdicts: &[CaseResult]) -> Option<HealthFinding> {
         verdicts.iter().find_map(|verdict| {
             let finding = verdict.finding.as_ref().filter(|it| it.kind == Kind::Degraded)?;
             let has_lasted = finding.since.is_some_and(|since| after(since, WATCH_LAG) <= self.now);
@@ -165,14 +165,14 @@ impl Examination<'_> {
         })
     }
 
-    fn degraded_dependency(&mut self, inner: &HelmRelease) -> Option<Finding> {
+    fn degraded_dependency(&mut self, inner: &HelmRelease) -> Option<HealthFinding> {
         let releases = self.releases;
         let found =
             inner.dependencies.iter().filter_map(|name| releases.get(name)).find_map(|dependency| {
                 let verdicts = self.verdicts(dependency, true);
                 self.degradation(&verdicts)
             })?;
-        Some(Finding { message: format!("Its dependency is degraded: {}", found.message), ..found })
+        Some(HealthFinding { message: format!("Its dependency is degraded: {}", found.message), ..found })
     }
 
     /// Returns what keeps the Pods of `inners` from becoming ready while Helm waits for them, or has waited in vain.
@@ -193,18 +193,19 @@ impl Examination<'_> {
         let found =
             verdicts.into_iter().filter_map(|it| it.finding).find(|it| it.kind == Kind::Unavailable)?;
         let message = format!("{}: Kubernetes has not created them, and its events say why", found.message);
-        self.reads_pods().then(|| unhealthy(Finding { message, ..found }))
+        self.reads_pods().then(|| unhealthy(HealthFinding { message, ..found }))
     }
 
-    fn obstacle_of(&mut self, inner: &HelmRelease) -> Option<Finding> {
-        let is_news = |it: &Finding| matches!(it.kind, Kind::Failing | Kind::Struggling | Kind::NotUpdated);
+    fn obstacle_of(&mut self, inner: &HelmRelease) -> Option<HealthFinding> {
+        let is_news =
+            |it: &HealthFinding| matches!(it.kind, Kind::Failing | Kind::Struggling | Kind::NotUpdated);
         let verdicts = self.verdicts(inner, false).into_iter();
         let found = worst(verdicts.filter_map(|it| it.finding.filter(is_news).or(it.lost)));
         let (excuses, name) = (&mut self.workloads.excuses, &inner.common.name);
         let Some(found) = found else {
             let Excuse { finding, .. } = excuses.get(name)?;
             let message = format!("Flux tries again after this: {}", finding.message);
-            return Some(Finding { message, ..finding.clone() });
+            return Some(HealthFinding { message, ..finding.clone() });
         };
         if matches!(found.kind, Kind::Degraded | Kind::NotUpdated) {
             excuses.insert(name.clone(), Excuse { attempt: attempt(inner), finding: found.clone() });
@@ -214,7 +215,7 @@ impl Examination<'_> {
         Some(found)
     }
 
-    fn deletions(&self, inner: &HelmRelease) -> Vec<Finding> {
+    fn deletions(&self, inner: &HelmRelease) -> Vec<HealthFinding> {
         let Workloads { objects, deleted, .. } = &*self.workloads;
         let missing: Vec<_> = match &inner.inventory {
             Some(inventory) => inventory.iter().filter(|id| !objects.contains_key(id)).collect(),
@@ -224,13 +225,13 @@ impl Examination<'_> {
         };
         let finding = |id: &Id| {
             let since = deleted.get(id).map(|(_, at)| *at);
-            Finding { kind: Kind::Unavailable, since, message: format!("{id} was deleted") }
+            HealthFinding { kind: Kind::Unavailable, since, message: format!("{id} was deleted") }
         };
         missing.into_iter().map(finding).collect()
     }
 
     /// Judges the suspects of a HelmRelease.
-    fn verdicts(&mut self, inner: &HelmRelease, is_installed: bool) -> Vec<Verdict> {
+    fn verdicts(&mut self, inner: &HelmRelease, is_installed: bool) -> Vec<CaseResult> {
         let Workloads { objects, pods, suspects, installed, degraded, lacks_nodes, .. } =
             &mut *self.workloads;
         let seen = installed.get(&inner.common.name).map(|(_, at)| after(*at, WATCH_LAG));
@@ -281,7 +282,7 @@ impl Examination<'_> {
     }
 }
 
-fn unhealthy(Finding { kind, since, message }: Finding) -> Health {
+fn unhealthy(HealthFinding { kind, since, message }: HealthFinding) -> Health {
     Health {
         state: HealthState::Unhealthy,
         reason: Some(kind.reason().to_owned()),

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use solar_api::Restarts;
 
-use super::{Finding, Judge, Kind, SHORT_LAPSE, worst};
+use super::{HealthFinding, Judge, Kind, SHORT_LAPSE, worst};
 use crate::container::{Activity, CRASH_LOOP, Container};
 use crate::pod::{Place, Pod};
 use crate::trouble::after;
@@ -18,7 +18,7 @@ impl Judge<'_> {
         (are_too_many && !self.has_come(after(last, CRASH_LOOP))).then_some(first)
     }
 
-    pub(super) fn evictions(&mut self) -> Option<Finding> {
+    pub(super) fn evictions(&mut self) -> Option<HealthFinding> {
         let first = self.loop_start(self.case.counted_evictions())?;
         Some(self.case.finding(
             Kind::Failing,
@@ -27,7 +27,7 @@ impl Judge<'_> {
         ))
     }
 
-    pub(super) fn pod(&mut self, name: &str, pod: &Pod) -> Option<Finding> {
+    pub(super) fn pod(&mut self, name: &str, pod: &Pod) -> Option<HealthFinding> {
         let case = self.case;
         let is_first = !self.was_available;
         match pod.place {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use solar_api::ChartState;
-use solar_report::{Checks, Node, Outcome};
+use solar_report::{Checks, Node, ResourceReading};
 
 use super::health::{at, with};
 use super::pods::{Agent, finding, finished_at, pods, summary, without_wait, workload};
@@ -295,7 +295,7 @@ fn an_object_is_judged_by_the_rules_of_its_release_after_helm_has_finished() {
     let checks = Checks::of(&of_kind(&objects_after(&[(INNER, release.clone())]), "HelmRelease"));
     let [(name, rule)] = checks.rules().collect::<Vec<_>>()[..] else { panic!("{checks:?}") };
     let [resource] = rule.objects() else { panic!("{rule:?}") };
-    let health = |outcome: Outcome| {
+    let health = |outcome: ResourceReading| {
         let mut agent = Agent::new(release.clone());
         let mut set = |second| {
             agent.workloads.set_checked(checks.clone(), vec![(name.to_owned(), outcome.clone())], at(second))
@@ -320,8 +320,8 @@ fn an_object_is_judged_by_the_rules_of_its_release_after_helm_has_finished() {
         assert!(found.message.as_deref().unwrap_or_default().ends_with(cause), "{found:?}");
         assert_eq!(found.since.map(|it| it.0), (!reason.is_empty()).then(|| at(100)));
     }
-    assert_eq!(health(Outcome::unreadable(resource)).reason.as_deref(), Some("Starting"));
-    let forbidden = health(Outcome::forbidden(resource, "engines"));
+    assert_eq!(health(ResourceReading::unreadable(resource)).reason.as_deref(), Some("Starting"));
+    let forbidden = health(ResourceReading::forbidden(resource, "engines"));
     assert!(forbidden.unchecked.unwrap().ends_with("--agent-may-read engines.shop.example"));
 }
 
@@ -384,7 +384,7 @@ fn a_timeout_names_the_secret_that_flux_cannot_decrypt() {
             "The encrypted Secret web/db is not applied",
         ),
         (
-            Outcome::forbidden(&rule.objects()[0], "kustomizations"),
+            ResourceReading::forbidden(&rule.objects()[0], "kustomizations"),
             "Helm may have waited for Kustomization flux-system/web.db",
         ),
     ] {

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use super::kustomize::{Config, field, report, transform};
 use crate::functions::field_spec::FieldSpec;
 use crate::functions::scope::is_cluster_scoped;
-use crate::functions::{Outcome, ResourceList, value};
+use crate::functions::{FunctionLog, ResourceList, value};
 use crate::resource::text;
 use crate::yaml::Node;
 
@@ -80,7 +80,7 @@ fn add(list: &mut ResourceList, accounts: Accounts) -> Result<(), String> {
     .map_err(|error| format!("failed to run function: {error}"))
 }
 
-pub(in crate::functions) fn run(list: &mut ResourceList, accounts: Accounts) -> Outcome {
+pub(in crate::functions) fn run(list: &mut ResourceList, accounts: Accounts) -> FunctionLog {
     let outcome = add(list, accounts);
     report(list, outcome)
 }

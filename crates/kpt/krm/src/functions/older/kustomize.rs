@@ -2,7 +2,7 @@
 
 use crate::functions::field_spec::FieldSpec;
 use crate::functions::set_annotations::check_unique;
-use crate::functions::{Outcome, ResourceList, value};
+use crate::functions::{FunctionLog, ResourceList, value};
 use crate::resource::text;
 use crate::results::{ResultItem, Severity};
 use crate::yaml::Node;
@@ -52,7 +52,7 @@ pub(super) fn transform(
 }
 
 /// Reports a failure in the results and in the log.
-pub(super) fn report(list: &mut ResourceList, outcome: Result<(), String>) -> Outcome {
+pub(super) fn report(list: &mut ResourceList, outcome: Result<(), String>) -> FunctionLog {
     outcome.map(|()| String::new()).map_err(|message| {
         list.results.push(ResultItem::new(Severity::Error, &*message));
         format!("[error]: {message}")

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use super::kustomize::{Config, rebuild};
 use crate::functions::fields::{WrongType, describe, set_string, string};
 use crate::functions::set_namespace::{DEPENDS_ON, dependency, namespaced};
-use crate::functions::{Outcome, ResourceList, about_config, failed, is_local, quoted, terminated};
+use crate::functions::{FunctionLog, ResourceList, about_config, failed, is_local, quoted, terminated};
 use crate::resource::{annotation, text};
 use crate::results::{ResultItem, Severity};
 use crate::yaml::Node;
@@ -132,7 +132,7 @@ fn find_duplicate(items: &[Node]) -> Option<&Node> {
     })
 }
 
-pub(in crate::functions) fn run(list: &mut ResourceList, which: OldNamespaces) -> Outcome {
+pub(in crate::functions) fn run(list: &mut ResourceList, which: OldNamespaces) -> FunctionLog {
     // As in the catalog, most errors are reported, but are not failures.
     let report = |list: &mut ResourceList, result| {
         list.results.push(result);

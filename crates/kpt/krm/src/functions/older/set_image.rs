@@ -2,7 +2,7 @@
 
 use super::kustomize::{Config, rebuild};
 use crate::functions::field_spec::{FieldSpec, split_path};
-use crate::functions::{Outcome, ResourceList, about_config, limits, terminated, value};
+use crate::functions::{FunctionLog, ResourceList, about_config, limits, terminated, value};
 use crate::resource::text;
 use crate::results::{Field, ResultItem, Severity};
 
@@ -71,7 +71,7 @@ fn set(list: &mut ResourceList) -> Result<Vec<ResultItem>, String> {
     Ok(results)
 }
 
-pub(in crate::functions) fn run(list: &mut ResourceList) -> Outcome {
+pub(in crate::functions) fn run(list: &mut ResourceList) -> FunctionLog {
     match set(list) {
         Ok(results) => {
             list.results.extend(results);

@@ -2,7 +2,7 @@
 
 use super::kustomize::{Config, field, report, transform};
 use crate::functions::field_spec::FieldSpec;
-use crate::functions::{Outcome, ResourceList, data, value};
+use crate::functions::{FunctionLog, ResourceList, data, value};
 use crate::resource::string_map;
 
 /// Returns the standard fields for labels.
@@ -71,7 +71,7 @@ fn set(list: &mut ResourceList) -> Result<(), String> {
     })
 }
 
-pub(in crate::functions) fn run(list: &mut ResourceList) -> Outcome {
+pub(in crate::functions) fn run(list: &mut ResourceList) -> FunctionLog {
     let outcome = set(list);
     report(list, outcome)
 }

@@ -17,7 +17,7 @@ use crate::time::moment::Moment;
 
 pub(crate) use subject::{DESCRIPTORS, split};
 pub use subject::{Subject, subject};
-pub use table::{Finding, Judged, judge};
+pub use table::{AvailabilityFinding, Judged, judge};
 pub use turns::{Lane, Turn, Turns};
 pub use version::{AvailabilityStep, Checked, Memory, next};
 

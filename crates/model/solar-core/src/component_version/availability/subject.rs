@@ -13,7 +13,7 @@ use crate::registry::serving;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 
-use super::table::Finding;
+use super::table::AvailabilityFinding;
 
 /// The path segment that precedes the names of component descriptors.
 pub(crate) const DESCRIPTORS: &str = "component-descriptors";
@@ -44,34 +44,36 @@ impl Subject {
 ///
 /// # Errors
 /// Returns the finding for a missing or malformed part, with a sentence that says how to correct it.
-pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subject, Finding> {
+pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subject, AvailabilityFinding> {
     let descriptor = &version.descriptor;
     let Some(digest) = descriptor.digest.as_deref() else {
-        return Err(Finding::NoDigest(
+        return Err(AvailabilityFinding::NoDigest(
             "spec.digest is not set, so nothing can be looked for: set it to the digest of the component descriptor's \
              manifest"
                 .to_owned(),
         ));
     };
     if Digest::from_str(digest).is_err() {
-        return Err(Finding::NoDigest(format!(
+        return Err(AvailabilityFinding::NoDigest(format!(
             "spec.digest {digest:?} is not a digest: it must be sha256: with 64 lower-case hex digits, or sha512: with 128"
         )));
     }
     let component = cache.components.get(&version.component);
     let named = descriptor.registry.as_ref().or(component.map(|component| &component.registry));
     let Some(named) = named else {
-        return Err(Finding::NoRegistry(format!(
+        return Err(AvailabilityFinding::NoRegistry(format!(
             "spec.registry is not set, and Component {} does not exist: set the field or create the Component",
             version.component
         )));
     };
     if let Err(problem) = named.validate() {
-        return Err(Finding::Failed(format!("the registry of the descriptor is invalid: {problem}")));
+        return Err(AvailabilityFinding::Failed(format!(
+            "the registry of the descriptor is invalid: {problem}"
+        )));
     }
     let namespace = &version.meta.name.namespace;
     let no_registry = || {
-        Finding::NoRegistry(format!(
+        AvailabilityFinding::NoRegistry(format!(
             "no Registry in namespace {namespace} has the hostname {named}: create one"
         ))
     };
@@ -98,18 +100,18 @@ fn descriptor_repository(
     version: &CachedComponentVersion,
     component: Option<&CachedComponent>,
     named: &Hostname,
-) -> Result<String, Finding> {
+) -> Result<String, AvailabilityFinding> {
     let descriptor = &version.descriptor;
     let name = match (descriptor.component_name.as_deref(), component) {
         (Some(name), _) => name,
         (None, None) => {
-            return Err(Finding::Failed(format!(
+            return Err(AvailabilityFinding::Failed(format!(
                 "spec.componentName is not set, and Component {} does not exist: set the field or create the Component",
                 version.component
             )));
         }
         (None, Some(component)) => split(&component.repository).map(|(_, name)| name).ok_or_else(|| {
-            Finding::Failed(format!(
+            AvailabilityFinding::Failed(format!(
                 "spec.componentName is not set, and the repository {:?} of Component {} has no component name after \
                  {DESCRIPTORS}/: set spec.componentName",
                 component.repository, version.component
@@ -122,7 +124,7 @@ fn descriptor_repository(
         .and_then(|component| split(&component.repository))
         .and_then(|(prefix, its_name)| prefix.filter(|_| its_name == name));
     let stated = descriptor.prefix(name).map_err(|repository| {
-        Finding::Failed(format!(
+        AvailabilityFinding::Failed(format!(
             "spec.repository {repository:?} does not end with the component name {name:?}: correct one of them"
         ))
     })?;

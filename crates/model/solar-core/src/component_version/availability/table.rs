@@ -11,7 +11,7 @@ use crate::reporting::condition::{self, Status, Wanted};
 
 /// The result of a check, or why no check was possible. Texts are sentences for people.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Finding {
+pub enum AvailabilityFinding {
     /// The manifest exists.
     Present,
     /// The registry responded with 404.
@@ -24,7 +24,7 @@ pub enum Finding {
     NoRegistry(String),
 }
 
-impl Finding {
+impl AvailabilityFinding {
     /// Returns the finding as a metric label.
     pub fn label(&self) -> &'static str {
         match self {
@@ -41,7 +41,7 @@ impl Finding {
 #[derive(Clone, Copy, Debug)]
 pub struct Judged<'a> {
     /// The finding.
-    pub finding: &'a Finding,
+    pub finding: &'a AvailabilityFinding,
     /// Host, repository and digest; empty if no check was possible.
     pub reference: &'a str,
     /// Time of the finding, with fractions of a second.
@@ -61,7 +61,7 @@ pub fn judge(status: &ComponentVersionStatus, judged: Judged<'_>, grace: Duratio
     let Judged { finding, reference, at, .. } = judged;
     let mut next = status.clone();
     let (wanted, since) = match finding {
-        Finding::Present => (
+        AvailabilityFinding::Present => (
             Wanted::yes(
                 reason::TYPE,
                 reason::DESCRIPTOR_AVAILABLE,
@@ -69,12 +69,14 @@ pub fn judge(status: &ComponentVersionStatus, judged: Judged<'_>, grace: Duratio
             ),
             None,
         ),
-        Finding::Failed(why) => (Wanted::unknown(reason::TYPE, reason::REGISTRY_UNREACHABLE, why), None),
-        Finding::NoDigest(why) => (Wanted::unknown(reason::TYPE, reason::NO_DIGEST, why), None),
-        Finding::NoRegistry(why) => {
+        AvailabilityFinding::Failed(why) => {
+            (Wanted::unknown(reason::TYPE, reason::REGISTRY_UNREACHABLE, why), None)
+        }
+        AvailabilityFinding::NoDigest(why) => (Wanted::unknown(reason::TYPE, reason::NO_DIGEST, why), None),
+        AvailabilityFinding::NoRegistry(why) => {
             (Wanted::unknown(reason::TYPE, reason::REGISTRY_NOT_CONFIGURED, why), None)
         }
-        Finding::Absent => match missing(status, reference, judged.generation) {
+        AvailabilityFinding::Absent => match missing(status, reference, judged.generation) {
             None => begun(reference, at, grace),
             // The wall clock was set back since the grace period began, so its true beginning is unknown.
             Some(Missing::Since(since)) if since > full_second(at) => begun(reference, at, grace),

@@ -7,7 +7,7 @@ use solar_api::ComponentVersionStatus;
 use solar_api::conditions::available as reason;
 
 use super::subject::Subject;
-use super::table::{Finding, Judged, Missing, judge, missing};
+use super::table::{AvailabilityFinding, Judged, Missing, judge, missing};
 use super::turns::Lane;
 use super::{AvailabilityOptions, Now};
 use crate::component_version::CachedComponentVersion;
@@ -33,7 +33,7 @@ pub struct Checked {
     /// Value of the recheck annotation at the start of the check.
     pub recheck: Option<Box<str>>,
     /// The finding.
-    pub finding: Finding,
+    pub finding: AvailabilityFinding,
     /// The end of the check by the monotonic clock.
     pub at: Moment,
     /// The end of the check by the wall clock.
@@ -131,7 +131,7 @@ pub enum AvailabilityStep {
 /// [`Memory::throttled`], and results with [`Memory::checked`]. The last step is [`AvailabilityStep::Wait`].
 pub fn next(
     version: &CachedComponentVersion,
-    subject: &Result<Subject, Finding>,
+    subject: &Result<Subject, AvailabilityFinding>,
     memory: &mut Memory,
     now: Now,
     options: &AvailabilityOptions,
@@ -182,12 +182,15 @@ fn ask(memory: &mut Memory, subject: &Subject, due: Moment, lane: Lane, now: Now
 /// The step for a version without a descriptor that could be checked.
 fn without_a_check(
     version: &CachedComponentVersion,
-    finding: &Finding,
+    finding: &AvailabilityFinding,
     memory: &mut Memory,
     now: Now,
     options: &AvailabilityOptions,
 ) -> AvailabilityStep {
-    let (Finding::NoDigest(why) | Finding::NoRegistry(why) | Finding::Failed(why)) = finding else {
+    let (AvailabilityFinding::NoDigest(why)
+    | AvailabilityFinding::NoRegistry(why)
+    | AvailabilityFinding::Failed(why)) = finding
+    else {
         return AvailabilityStep::Wait(None);
     };
     // This mark differs from that of any descriptor, so a later one is checked at once.
@@ -222,7 +225,7 @@ fn take_in_result(
     memory.answered.clone_from(&checked.recheck);
     let reference = subject.reference();
     memory.grace_end = match missing(&version.status.get(), &reference, version.meta.generation) {
-        _ if checked.finding != Finding::Absent => None,
+        _ if checked.finding != AvailabilityFinding::Absent => None,
         None => Some(checked.at + options.grace),
         // An earlier process may have begun the period.
         Some(Missing::Since(since)) => memory.grace_end.or_else(|| {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::facts::{Facts, Unwatched};
-use super::limit::{self, Verdict};
+use super::limit::{self, UninstallPermission};
 use super::outcome::Bound;
 use super::slot::{Binding, Slot};
 use super::{backups, doubts, kept_kinds};
@@ -269,17 +269,17 @@ impl<'a> Departure<'a> {
             return Some(doubt);
         }
         match limit::verdict(facts, self.release, self.entry) {
-            Verdict::Unlimited | Verdict::Within => None,
-            Verdict::Unannounced if facts.is_preview => None,
+            UninstallPermission::Unlimited | UninstallPermission::Within => None,
+            UninstallPermission::Unannounced if facts.is_preview => None,
             // `plan` shows a new removal, and says that it needs a confirmation.
-            Verdict::Exceeded
+            UninstallPermission::Exceeded
                 if facts.is_preview && !facts.fleet.losses(self.release, self.entry).is_announced =>
             {
                 None
             }
-            Verdict::Unannounced => Some((Cause::Leaving, leaving(self.release))),
-            Verdict::Exceeded => Some(self.too_many()),
-            Verdict::Wrong(why) => {
+            UninstallPermission::Unannounced => Some((Cause::Leaving, leaving(self.release))),
+            UninstallPermission::Exceeded => Some(self.too_many()),
+            UninstallPermission::Wrong(why) => {
                 let confirm = self.confirm_command();
                 Some((
                     Cause::WrongLimit,

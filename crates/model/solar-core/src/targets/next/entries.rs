@@ -9,7 +9,7 @@ use solar_api::{BootstrapRelease, RemovalStep};
 
 use super::departure::Departure;
 use super::facts::Facts;
-use super::outcome::{Bound, Outcome};
+use super::outcome::{Bound, NextEntry};
 use super::removal::Removals;
 use super::{backups, kept_kinds, later};
 use crate::naming::fit::fit;
@@ -101,7 +101,9 @@ fn new_entry<'a>(
     bound: &Bound<'a>,
     removals: &Removals,
 ) -> Option<(&'a str, BootstrapRelease)> {
-    let (Outcome::Deliver(digest), Some(accepted)) = (&bound.outcome, bound.accepted()) else { return None };
+    let (NextEntry::Deliver(digest), Some(accepted)) = (&bound.outcome, bound.accepted()) else {
+        return None;
+    };
     let is_affected = |last: &InstalledRelease| last.entry().digest != *digest || bound.is_undone(facts);
     let mut entry = BootstrapRelease {
         digest: digest.clone(),

@@ -3,7 +3,7 @@
 use super::backups;
 use super::departure::Departure;
 use super::facts::Facts;
-use super::outcome::{Bound, Outcome};
+use super::outcome::{Bound, NextEntry};
 use super::slot::AcceptedRelease;
 use crate::naming::object::ObjectName;
 use crate::targets::base::held::Cause;
@@ -98,7 +98,7 @@ pub(super) fn hold_rivals(facts: &Facts<'_>, bound: &mut [Bound<'_>], departures
         if let Some(rival) =
             staying.iter().find(|other| must_wait(arrival, conflict(facts, new, other.release), **other))
         {
-            it.outcome = Outcome::Hold(Cause::Waits, message(&facts.target.meta.name, it.release, *rival));
+            it.outcome = NextEntry::Hold(Cause::Waits, message(&facts.target.meta.name, it.release, *rival));
         }
     }
 }

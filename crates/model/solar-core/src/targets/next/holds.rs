@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::departure::{self, Departure};
 use super::facts::Facts;
 use super::limit;
-use super::outcome::{Bound, Outcome};
+use super::outcome::{Bound, NextEntry};
 use crate::naming::object::ObjectName;
 use crate::targets::base::held::{Cause, Held};
 use crate::targets::base::timers::Timers;
@@ -19,7 +19,7 @@ pub(super) fn list(
 ) -> Vec<Held> {
     let mut holds = Vec::new();
     for it in bound {
-        if let Outcome::Hold(cause, message) = &it.outcome {
+        if let NextEntry::Hold(cause, message) = &it.outcome {
             holds.push(Held {
                 release: it.release.clone(),
                 cause: *cause,
@@ -40,7 +40,7 @@ pub(super) fn list(
 
 /// Returns the item for a Release whose workload a held `winner` is to take over. It gets no changes either.
 fn of_loser(facts: &Facts<'_>, winner: &Bound<'_>) -> Option<Held> {
-    let (Outcome::Hold(..), Some(last)) = (&winner.outcome, winner.last) else { return None };
+    let (NextEntry::Hold(..), Some(last)) = (&winner.outcome, winner.last) else { return None };
     let mut others = facts.unaccepted.iter().filter(|it| it.release != *winner.release);
     let release = others.find(|it| it.repository == *last.repository)?.release.clone();
     Some(Held {
@@ -105,6 +105,6 @@ pub(super) fn delayed(bound: &[Bound<'_>], staying: &[&Departure<'_>]) -> Vec<(A
     let is_timed =
         |it: &Departure<'_>| it.hold.as_ref().is_some_and(|(cause, _)| cause.meaning().effect.is_leaving());
     let leaving = staying.iter().filter(|it| is_timed(it)).map(|it| (it.entry.name.clone(), it.is_kept));
-    let successors = bound.iter().filter(|it| matches!(it.outcome, Outcome::Hold(Cause::Succeeds, _)));
+    let successors = bound.iter().filter(|it| matches!(it.outcome, NextEntry::Hold(Cause::Succeeds, _)));
     leaving.chain(successors.filter_map(|it| Some((it.last?.name.clone(), false)))).collect()
 }

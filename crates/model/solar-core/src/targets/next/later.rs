@@ -2,7 +2,7 @@
 //! back, too. Only a change that was made after the restore says what a person wants.
 
 use super::facts::{Changes, Facts};
-use super::outcome::{Bound, Outcome};
+use super::outcome::{Bound, NextEntry};
 use super::slot::Likeness;
 use crate::naming::object::ObjectName;
 use crate::targets::base::held::Cause;
@@ -92,7 +92,7 @@ pub(super) fn hold_outdated(facts: &Facts<'_>, all: &mut [Bound<'_>], timers: &m
                 "Release {release} comes from a backup, and {difference} since: apply your current manifests again. If they are \
                  applied, or to go back to the backup, run `solar-controller accept-restore {release}`"
             );
-            bound.outcome = Outcome::Hold(Cause::Restored, message);
+            bound.outcome = NextEntry::Hold(Cause::Restored, message);
         }
     }
 }
@@ -104,7 +104,7 @@ fn await_others(facts: &Facts<'_>, bound: &mut Bound<'_>, timers: &mut Timers) {
         let message = format!(
             "Release {release} comes from a backup, and waits until its other Targets no longer hold it"
         );
-        bound.outcome = Outcome::Hold(Cause::Waits, message);
+        bound.outcome = NextEntry::Hold(Cause::Waits, message);
         timers.wake_after(ASK_OTHERS_AFTER);
     }
 }

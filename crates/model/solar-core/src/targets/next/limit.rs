@@ -15,7 +15,7 @@ pub(crate) const LEAVING: [HoldReason; 3] =
 
 /// Whether one more Target may uninstall a workload.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
+pub(super) enum UninstallPermission {
     /// It has no limit.
     Unlimited,
     /// It may.
@@ -53,10 +53,14 @@ pub(super) fn applying(
 }
 
 /// Returns whether the Target may uninstall the workload of `entry` now.
-pub(super) fn verdict(facts: &Facts<'_>, release: &ObjectName, entry: &InstalledRelease) -> Verdict {
+pub(super) fn verdict(
+    facts: &Facts<'_>,
+    release: &ObjectName,
+    entry: &InstalledRelease,
+) -> UninstallPermission {
     match applying(facts, release, entry) {
-        None => Verdict::Unlimited,
-        Some(Err(why)) => Verdict::Wrong(why),
+        None => UninstallPermission::Unlimited,
+        Some(Err(why)) => UninstallPermission::Wrong(why),
         Some(Ok(limit)) => {
             judge(limit, facts.fleet.losses(release, entry), || facts.fleet.unbound_losers(release, entry))
         }
@@ -68,21 +72,21 @@ fn judge(
     limit: Share,
     Losses { losing, bound, is_announced }: Losses,
     unbound: impl FnOnce() -> usize,
-) -> Verdict {
+) -> UninstallPermission {
     let exceeds_with = |unbound: usize| losing > limit.of(bound + unbound);
     // Counting is costly, and only matters if the verdict differs between none and all of them.
     let is_exceeded =
         if exceeds_with(0) == exceeds_with(losing) { exceeds_with(0) } else { exceeds_with(unbound()) };
     match (is_exceeded, is_announced) {
-        (true, _) => Verdict::Exceeded,
-        (false, true) => Verdict::Within,
-        (false, false) => Verdict::Unannounced,
+        (true, _) => UninstallPermission::Exceeded,
+        (false, true) => UninstallPermission::Within,
+        (false, false) => UninstallPermission::Unannounced,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use Verdict::{Exceeded, Unannounced, Within};
+    use UninstallPermission::{Exceeded, Unannounced, Within};
 
     use super::*;
 

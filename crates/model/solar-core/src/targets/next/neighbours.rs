@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::facts::Facts;
-use super::outcome::{Bound, Outcome};
+use super::outcome::{Bound, NextEntry};
 use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, Presence};
 use crate::rollout;
@@ -25,7 +25,7 @@ pub(super) fn spread_holds(facts: &Facts<'_>, all: &mut [Bound<'_>]) {
             return;
         }
         for (position, (cause, message)) in holds {
-            all[position].outcome = Outcome::Hold(cause, message);
+            all[position].outcome = NextEntry::Hold(cause, message);
         }
     }
 }
@@ -84,10 +84,10 @@ impl<'a> Neighbours<'a> {
         }
         let runs = dependency.last.is_some();
         match dependency.outcome {
-            Outcome::Deliver(_) | Outcome::Await => None,
-            Outcome::Hold(Cause::NotAccepted, _) => Some((Cause::NoDependency, missing(release, name))),
+            NextEntry::Deliver(_) | NextEntry::Await => None,
+            NextEntry::Hold(Cause::NotAccepted, _) => Some((Cause::NoDependency, missing(release, name))),
             // Nothing is wrong with the dependency.
-            Outcome::NotReached if runs => None,
+            NextEntry::NotReached if runs => None,
             // The dependent returns to what has run with it before.
             _ if runs && bound.is_undone(self.facts) => None,
             _ if bound.is_unchanged(self.facts) => None,
@@ -98,7 +98,7 @@ impl<'a> Neighbours<'a> {
     /// Returns whether `bound` would change a running workload ahead of the open rollout of `dependency`. No canary has run that
     /// pair. An undo never waits, nor does an expedited revision.
     fn overtakes(&self, bound: &Bound<'_>, dependency: &Bound<'_>) -> bool {
-        let (Some(_), Outcome::Deliver(_)) = (bound.last, &bound.outcome) else { return false };
+        let (Some(_), NextEntry::Deliver(_)) = (bound.last, &bound.outcome) else { return false };
         if !self.facts.fleet.is_on_its_way(dependency.release, dependency.next_revision()) {
             return false;
         }

@@ -8,7 +8,7 @@ use solar_api::{BootstrapRelease, RemovalRecord};
 use super::departure::{self, Departure};
 use super::entries::Entries;
 use super::facts::Facts;
-use super::outcome::{self, Bound, Outcome};
+use super::outcome::{self, Bound, NextEntry};
 use super::removal::{self, Removals};
 use super::wait::{self, Wait};
 use super::{backups, exclusion, holds, later, neighbours, records, successors};
@@ -115,7 +115,7 @@ pub(crate) fn plan(facts: &Facts<'_>, timers: &mut Timers) -> NextChart {
 /// connected while it waits for its first stage.
 fn needs_empty_chart(facts: &Facts<'_>, bound: &[Bound<'_>]) -> bool {
     let has_own_records = facts.past.provenance.is_own() && !facts.past.removed().is_empty();
-    let only_awaits_stages = !bound.is_empty() && bound.iter().all(|it| it.outcome == Outcome::NotReached);
+    let only_awaits_stages = !bound.is_empty() && bound.iter().all(|it| it.outcome == NextEntry::NotReached);
     facts.past.has_chart_url() || has_own_records || only_awaits_stages
 }
 

@@ -10,11 +10,11 @@ use crate::targets::base::plan::Missing;
 use crate::targets::base::timers::Timers;
 use crate::targets::charts::chart::ChartProgress;
 use crate::targets::wanted::target_values::Checked;
-use crate::targets::wanted::unaccepted::{Standing, Unaccepted};
+use crate::targets::wanted::unaccepted::{Treatment, Unaccepted};
 
 /// What the next chart does with a bound Release.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum NextEntry {
     /// It gets a new entry, for the chart with this digest.
     Deliver(String),
     /// Its chart is on its way, and the whole Target waits for it.
@@ -31,7 +31,7 @@ pub(super) struct Bound<'a> {
     pub(super) name: Option<&'a str>,
     pub(super) last: Option<&'a InstalledRelease>,
     binding: &'a Binding<'a>,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: NextEntry,
 }
 
 impl<'a> Bound<'a> {
@@ -41,7 +41,7 @@ impl<'a> Bound<'a> {
 
     /// Returns whether it keeps its last entry, or stays without one.
     pub(super) fn is_held(&self) -> bool {
-        matches!(self.outcome, Outcome::Hold(..) | Outcome::NotReached)
+        matches!(self.outcome, NextEntry::Hold(..) | NextEntry::NotReached)
     }
 
     /// Returns its binding if nothing is known about the workload that it may be meant to continue.
@@ -77,7 +77,7 @@ impl<'a> Bound<'a> {
 
     /// Returns whether its new entry would give the workload nothing new.
     pub(super) fn is_unchanged(&self, facts: &Facts<'_>) -> bool {
-        let (Some(last), Some(accepted), Outcome::Deliver(digest)) =
+        let (Some(last), Some(accepted), NextEntry::Deliver(digest)) =
             (self.last, self.accepted(), &self.outcome)
         else {
             return false;
@@ -112,7 +112,7 @@ fn of_accepted(
     accepted: &AcceptedRelease<'_>,
     last: Option<&InstalledRelease>,
     timers: &mut Timers,
-) -> Outcome {
+) -> NextEntry {
     use ChartProgress::{Collision, Failed, Refused, Rendered, TagBeingDeleted};
 
     // The cleanup of a tag usually takes seconds. If it takes longer, the other Releases go on without this one.
@@ -122,9 +122,9 @@ fn of_accepted(
         timers.add(Missing::Chart(accepted.release.clone()), left);
     }
     if let Some((cause, message)) = &accepted.obstacle {
-        return Outcome::Hold(*cause, message.clone());
+        return NextEntry::Hold(*cause, message.clone());
     }
-    let hold = |cause, message: &str| Outcome::Hold(cause, message.to_owned());
+    let hold = |cause, message: &str| NextEntry::Hold(cause, message.to_owned());
     match (accepted.chart, &accepted.checked) {
         (Some(Failed { message, is_final: true }), _) => hold(Cause::Faulty, message),
         (_, Checked::Unusable(message)) if takes_other_values(accepted, last) => hold(Cause::Faulty, message),
@@ -138,11 +138,11 @@ fn of_accepted(
         (Some(Rendered { digest }), Checked::Usable) => match (last, accepted.probation) {
             (None, Some(left)) => {
                 timers.wake_after(left);
-                Outcome::Await
+                NextEntry::Await
             }
-            _ => Outcome::Deliver(digest.clone()),
+            _ => NextEntry::Deliver(digest.clone()),
         },
-        _ => Outcome::Await,
+        _ => NextEntry::Await,
     }
 }
 
@@ -152,29 +152,29 @@ fn takes_other_values(accepted: &AcceptedRelease<'_>, last: Option<&InstalledRel
     last.entry().target_values.is_none_or(|taken| taken.rules != wanted.rules)
 }
 
-fn of_unaccepted(facts: &Facts<'_>, unaccepted: &Unaccepted, timers: &mut Timers) -> Outcome {
+fn of_unaccepted(facts: &Facts<'_>, unaccepted: &Unaccepted, timers: &mut Timers) -> NextEntry {
     match &unaccepted.standing {
-        Standing::Held(cause, message) => Outcome::Hold(*cause, message.clone()),
+        Treatment::Held(cause, message) => NextEntry::Hold(*cause, message.clone()),
         // A Release that gives way has no such slot.
-        Standing::NotReached(_) | Standing::GivesWay(_) => Outcome::NotReached,
-        Standing::Awaited => {
+        Treatment::NotReached(_) | Treatment::GivesWay(_) => NextEntry::NotReached,
+        Treatment::Awaited => {
             let left = facts.clock.patience(facts.target, &unaccepted.release).unwrap_or_default();
             timers.add(Missing::Chart(unaccepted.release.clone()), left);
-            Outcome::Await
+            NextEntry::Await
         }
     }
 }
 
 /// Returns the hold for a new entry that lacks a check of its ReferenceGrant. The Target decides that by itself, because a team may
 /// write the status and the annotations of its Release.
-fn unchecked(facts: &Facts<'_>, bound: &Bound<'_>) -> Option<Outcome> {
+fn unchecked(facts: &Facts<'_>, bound: &Bound<'_>) -> Option<NextEntry> {
     let needs_checks =
-        bound.accepted()?.has_limits && matches!(bound.outcome, Outcome::Deliver(_)) && !facts.is_preview;
+        bound.accepted()?.has_limits && matches!(bound.outcome, NextEntry::Deliver(_)) && !facts.is_preview;
     let runs_already =
         || bound.last.is_some_and(|last| last.release() == *bound.release) && bound.is_unchanged(facts);
     if !needs_checks || runs_already() {
         return None;
     }
     let open = facts.fleet.open_check(bound.release)?;
-    Some(Outcome::Hold(if open.has_failed { Cause::CheckFailed } else { Cause::Unchecked }, open.message))
+    Some(NextEntry::Hold(if open.has_failed { Cause::CheckFailed } else { Cause::Unchecked }, open.message))
 }

@@ -9,7 +9,7 @@ use crate::render_task::{InstalledRelease, Presence};
 use crate::targets::base::held::Cause;
 use crate::targets::charts::chart::ChartProgress;
 use crate::targets::wanted::target_values::Checked;
-use crate::targets::wanted::unaccepted::{Standing, Unaccepted};
+use crate::targets::wanted::unaccepted::{Treatment, Unaccepted};
 
 /// A workload that is bound to the Target, or that its cluster may run.
 pub(crate) struct Slot<'a> {
@@ -105,7 +105,7 @@ pub(crate) fn gather<'a>(
     let mut take = |is_meant: &dyn Fn(&InstalledRelease) -> bool| {
         left.iter_mut().find_map(|it| it.take_if(|it| is_meant(it)))
     };
-    for it in unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_))) {
+    for it in unaccepted.iter().filter(|it| !matches!(it.standing, Treatment::GivesWay(_))) {
         let own = take(&|entry| *entry.repository == it.repository);
         let name = it.names.unique_name.as_deref().or(own.map(|entry| &*entry.name));
         // A renamed Release keeps the workload that it will continue once it is accepted.
@@ -118,7 +118,7 @@ pub(crate) fn gather<'a>(
     for entry in left.into_iter().flatten() {
         let loser = unaccepted_of(unaccepted, entry);
         let binding = match loser.map(|it| &it.standing) {
-            Some(Standing::GivesWay(winner)) => Binding::GivesWay(winner),
+            Some(Treatment::GivesWay(winner)) => Binding::GivesWay(winner),
             _ => Binding::Absent,
         };
         // The entry may only have a shortened name of its Release.

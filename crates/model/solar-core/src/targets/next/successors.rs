@@ -3,7 +3,7 @@
 
 use super::doubts;
 use super::facts::Facts;
-use super::outcome::{Bound, Outcome};
+use super::outcome::{Bound, NextEntry};
 use super::slot::AcceptedRelease;
 use crate::render_task::{InstalledRelease, Presence};
 use crate::targets::base::held::Cause;
@@ -21,7 +21,7 @@ pub(super) fn delay(facts: &Facts<'_>, bound: &mut [Bound<'_>], timers: &mut Tim
         // The delay also runs while the successor is held for another cause.
         let hold = hold(facts, bound, last, timers);
         if let Some((cause, message)) = hold.filter(|_| !bound[position].is_held()) {
-            bound[position].outcome = Outcome::Hold(cause, message);
+            bound[position].outcome = NextEntry::Hold(cause, message);
         }
     }
 }

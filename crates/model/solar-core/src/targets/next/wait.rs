@@ -4,7 +4,7 @@
 use super::departure::Departure;
 use super::entries::Entries;
 use super::facts::Facts;
-use super::outcome::{Bound, Outcome};
+use super::outcome::{Bound, NextEntry};
 use crate::naming::object::ObjectName;
 use crate::targets::base::held::Cause;
 use crate::targets::base::plan::Missing;
@@ -44,7 +44,7 @@ pub(super) fn of_target(
     {
         return Some(Wait::Names(hold));
     }
-    if bound.iter().any(|it| it.outcome == Outcome::Await) {
+    if bound.iter().any(|it| it.outcome == NextEntry::Await) {
         return Some(Wait::Charts);
     }
     if awaits_bindings {
@@ -82,7 +82,7 @@ pub(super) fn without_news(
     bound: &[Bound<'_>],
     staying: &[&Departure<'_>],
 ) -> Option<Wait> {
-    if bound.iter().any(|it| matches!(it.outcome, Outcome::Hold(Cause::NotPushed, _))) {
+    if bound.iter().any(|it| matches!(it.outcome, NextEntry::Hold(Cause::NotPushed, _))) {
         // Its Registry may have moved, and a copy of the last chart is of no use there.
         return Some(Wait::Charts);
     }

@@ -19,7 +19,7 @@ use crate::targets::next::next_chart::NextChart;
 use crate::targets::next::wait::Wait;
 use crate::targets::wanted::registry::RenderRegistry;
 use crate::targets::wanted::releases::Releases;
-use crate::targets::wanted::unaccepted::Standing;
+use crate::targets::wanted::unaccepted::Treatment;
 use crate::time::{backoff, retry};
 
 /// `ReleasesRendered`.
@@ -116,7 +116,7 @@ fn pending(releases: &Releases, release_charts: &ReleaseCharts) -> Fault {
         ))
     };
     let undecided = || {
-        let awaited = releases.unaccepted.iter().find(|it| matches!(it.standing, Standing::Awaited))?;
+        let awaited = releases.unaccepted.iter().find(|it| matches!(it.standing, Treatment::Awaited))?;
         Some(format!(
             "Waits until the version of Release {} is known: if this lasts, see the conditions of that Release",
             awaited.release

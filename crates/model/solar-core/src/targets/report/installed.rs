@@ -30,7 +30,7 @@ use crate::targets::next::next_chart::NextChart;
 use crate::targets::next::wait::Wait;
 use crate::targets::past::Past;
 use crate::targets::wanted::releases::{BoundRelease, Releases};
-use crate::targets::wanted::unaccepted::Standing;
+use crate::targets::wanted::unaccepted::Treatment;
 use crate::time::retry;
 
 /// The report of a Target, beside its charts.
@@ -210,9 +210,9 @@ impl<'a> Comparison<'a> {
             self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted.message)).collect();
         for it in &self.releases.unaccepted {
             let state = match &it.standing {
-                Standing::Awaited => State::Rendering,
-                Standing::NotReached(why) => State::Waiting(why.as_str().into()),
-                Standing::Held(cause, why) if cause.meaning().effect == Effect::Lacks => {
+                Treatment::Awaited => State::Rendering,
+                Treatment::NotReached(why) => State::Waiting(why.as_str().into()),
+                Treatment::Held(cause, why) if cause.meaning().effect == Effect::Lacks => {
                     State::Stopped(why.as_str().into())
                 }
                 // The newest chart still has it. `Refused` would take this Target out of its stage, so a typo could empty that.

@@ -8,7 +8,7 @@ use solar_api::conditions::{accepted, releases_resolved as reason};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::identities::Assigned;
-use super::unaccepted::{self, Lack, Standing, Unaccepted};
+use super::unaccepted::{self, Lack, Treatment, Unaccepted};
 use super::{baseline, rivals};
 use crate::access::pull_secret::{self, PullSecrets};
 use crate::charts::layout;
@@ -124,7 +124,7 @@ impl Releases {
     /// Returns the repositories of the releases that are bound and do not give way to one with a higher priority, even
     /// if they cannot be installed now.
     pub(crate) fn still_bound(&self, view: &View<'_>) -> BTreeSet<String> {
-        let others = self.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
+        let others = self.unaccepted.iter().filter(|it| !matches!(it.standing, Treatment::GivesWay(_)));
         let accepted = self.accepted.iter().map(|bound| repository(view, &bound.release.meta.name));
         accepted.chain(others.map(|it| it.repository.clone())).collect()
     }

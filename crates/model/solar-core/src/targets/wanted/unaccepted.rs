@@ -61,7 +61,7 @@ impl Lack {
 }
 
 /// What the Target does about a Release that it does not accept.
-pub(crate) enum Standing {
+pub(crate) enum Treatment {
     /// It waits a moment for the Release.
     Awaited,
     /// It holds the Release.
@@ -72,7 +72,7 @@ pub(crate) enum Standing {
     GivesWay(ObjectName),
 }
 
-impl Standing {
+impl Treatment {
     /// Returns whether an object or a grant is missing.
     pub(crate) fn is_missing(&self) -> bool {
         matches!(self, Self::Held(Cause::Missing, _))
@@ -85,7 +85,7 @@ pub(crate) struct Unaccepted {
     pub(crate) release: ObjectName,
     /// Its chart path.
     pub(crate) repository: String,
-    pub(crate) standing: Standing,
+    pub(crate) standing: Treatment,
     pub(crate) names: Names,
 }
 
@@ -166,15 +166,17 @@ pub(crate) fn collect(
         both.is_some_and(|(one, other)| rivals::outranks(view, one, other))
     };
 
-    let mut found: BTreeMap<&ObjectName, (&ObjectName, Standing)> = BTreeMap::new();
+    let mut found: BTreeMap<&ObjectName, (&ObjectName, Treatment)> = BTreeMap::new();
     for (binding, lack) in lacking {
         let sentence = lack.sentence().to_owned();
         let standing = match lack {
-            _ if lack.is_awaited(view, &binding.release) => Standing::Awaited,
-            Lack::Object(_) | Lack::Decision(_) => Standing::Held(Cause::Missing, sentence),
-            Lack::Stage(_) => Standing::NotReached(sentence),
-            Lack::Place(_) if !is_installed(&binding.release) => Standing::Held(Cause::NotAccepted, sentence),
-            Lack::Permission(_) | Lack::Place(_) => Standing::Held(Cause::OutsideLimits, sentence),
+            _ if lack.is_awaited(view, &binding.release) => Treatment::Awaited,
+            Lack::Object(_) | Lack::Decision(_) => Treatment::Held(Cause::Missing, sentence),
+            Lack::Stage(_) => Treatment::NotReached(sentence),
+            Lack::Place(_) if !is_installed(&binding.release) => {
+                Treatment::Held(Cause::NotAccepted, sentence)
+            }
+            Lack::Permission(_) | Lack::Place(_) => Treatment::Held(Cause::OutsideLimits, sentence),
         };
         found.entry(&binding.release).or_insert((&binding.meta.name, standing));
     }
@@ -189,7 +191,7 @@ pub(crate) fn collect(
         match winner {
             // It is bound twice, and its other binding decides.
             _ if rival == Some(release) => {}
-            Some(winner) => drop(found.insert(release, (binding, Standing::GivesWay(winner.clone())))),
+            Some(winner) => drop(found.insert(release, (binding, Treatment::GivesWay(winner.clone())))),
             None => drop(
                 found.entry(release).or_insert((binding, refused(reason, release, is_installed(release)))),
             ),
@@ -197,10 +199,10 @@ pub(crate) fn collect(
     }
     // The resolver names only one rival, and none for a Release without a version that does not run.
     for (release, (_, standing)) in
-        found.iter_mut().filter(|(_, (_, it))| !matches!(it, Standing::GivesWay(_)))
+        found.iter_mut().filter(|(_, (_, it))| !matches!(it, Treatment::GivesWay(_)))
     {
         if let Some(&winner) = accepted.iter().find(|it| rivals::displaces(view, it, release)) {
-            *standing = Standing::GivesWay(winner.clone());
+            *standing = Treatment::GivesWay(winner.clone());
         }
     }
     for binding in ungranted.iter().filter(|binding| is_installed(&binding.release)) {
@@ -211,7 +213,7 @@ pub(crate) fn collect(
         );
         found
             .entry(&binding.release)
-            .or_insert((&binding.meta.name, Standing::Held(Cause::Missing, sentence)));
+            .or_insert((&binding.meta.name, Treatment::Held(Cause::Missing, sentence)));
     }
     let found = found.into_iter().filter(|(release, _)| !accepted.contains(release));
     let unaccepted = found.map(|(release, (binding, standing))| Unaccepted {
@@ -225,7 +227,7 @@ pub(crate) fn collect(
 }
 
 /// Returns the standing of a Release that is filtered, and has no rival with a higher priority.
-fn refused(reason: &FilterReason, release: &ObjectName, is_installed: bool) -> Standing {
+fn refused(reason: &FilterReason, release: &ObjectName, is_installed: bool) -> Treatment {
     let advice = match reason {
         FilterReason::UniqueName { .. } | FilterReason::Selector { .. } => String::new(),
         _ if is_installed => format!(
@@ -238,7 +240,7 @@ fn refused(reason: &FilterReason, release: &ObjectName, is_installed: bool) -> S
         }
         FilterReason::AntiAffinity { .. } => ". To replace the other Release, raise spec.priority".to_owned(),
     };
-    Standing::Held(
+    Treatment::Held(
         if is_installed { Cause::NoLongerAccepted } else { Cause::NotAccepted },
         format!("{reason}{advice}"),
     )

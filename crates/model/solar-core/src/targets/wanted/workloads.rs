@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::identities::{self, Assigned, Claim, Hold, Running};
 use super::releases::{BoundRelease, Releases, repository};
-use super::unaccepted::Standing;
+use super::unaccepted::Treatment;
 use super::{dependencies, namespace_labels};
 use crate::naming::identity::Workload;
 use crate::naming::object::ObjectName;
@@ -46,7 +46,7 @@ pub(crate) fn plan(view: &View<'_>, past: &Past, releases: &Releases) -> Workloa
             &bound.release.content.settings().helm,
         ),
     });
-    let reserved = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
+    let reserved = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Treatment::GivesWay(_)));
     let reserved: Vec<&str> = reserved.map(|it| &*it.repository).collect();
     let running = Running {
         releases: past.entries(),
@@ -67,7 +67,7 @@ pub(crate) fn plan(view: &View<'_>, past: &Past, releases: &Releases) -> Workloa
     for cycle in dependencies::cycles(accepted) {
         held_back.extend(cycle.iter().map(|release| (release.clone(), Hold::Cycle(cycle.clone()))));
     }
-    let held = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
+    let held = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Treatment::GivesWay(_)));
     let held = held.filter_map(|it| Some((&it.release, past.entry_at(&it.repository)?)));
     held_back.extend(namespace_labels::contradictions(accepted, &held.collect::<Vec<_>>(), past.entries()));
     let mut workloads = Workloads { assigned: Vec::new(), held_back, continued };
@@ -117,7 +117,7 @@ fn displaced(past: &Past, releases: &Releases, continued: &[Option<usize>]) -> B
         .zip(0..)
         .filter(|(it, at)| !it.presence().is_dropped() && !continued.contains(at));
     let left: BTreeSet<&str> = left.map(|(entry, _)| &*entry.repository).collect();
-    let losers = releases.unaccepted.iter().filter(|it| matches!(it.standing, Standing::GivesWay(_)));
+    let losers = releases.unaccepted.iter().filter(|it| matches!(it.standing, Treatment::GivesWay(_)));
     let holds = losers.filter(|loser| left.contains(&*loser.repository)).filter_map(|loser| {
         let filtered = releases.filtered.iter().find(|filtered| filtered.binding == loser.binding)?;
         let FilterReason::Duplicate { unique_name, winner, .. } = &filtered.reason else { return None };

@@ -50,7 +50,7 @@ use crate::targets::next::next_chart::{self, NextChart};
 use crate::targets::next::slot::{self, AcceptedRelease, Likeness};
 use crate::targets::past::Past;
 use crate::targets::wanted::target_values::Checked;
-use crate::targets::wanted::unaccepted::{Names, Standing, Unaccepted};
+use crate::targets::wanted::unaccepted::{Names, Treatment, Unaccepted};
 
 pub(super) const DIGEST: &str = "sha256:0000000000000000000000000000000000000000000000000000000000000000";
 /// What the option `kinds` puts into `helm.keep`.
@@ -192,11 +192,11 @@ impl<'a> Statement<'a> {
 
     fn unaccepted(&self) -> Option<Unaccepted> {
         let standing = match self.verb {
-            "lacks" => Standing::Held(Cause::Missing, "why".to_owned()),
-            "filters" => Standing::Held(Cause::NotAccepted, "why".to_owned()),
-            "awaits" => Standing::Awaited,
-            "unreached" => Standing::NotReached("why".to_owned()),
-            "loses" => Standing::GivesWay(release_name(self.get("to")?)),
+            "lacks" => Treatment::Held(Cause::Missing, "why".to_owned()),
+            "filters" => Treatment::Held(Cause::NotAccepted, "why".to_owned()),
+            "awaits" => Treatment::Awaited,
+            "unreached" => Treatment::NotReached("why".to_owned()),
+            "loses" => Treatment::GivesWay(release_name(self.get("to")?)),
             _ => return None,
         };
         let mut names = Names::default();
