@@ -70,6 +70,13 @@ impl Site {
 
     /// Asserts that `line` fails in its wait for a parent, which still lists the `remaining` children.
     #[track_caller]
+    /// Asserts that `check` fails because the objects have changed, and not because kubectl has failed.
+    fn assert_has_changed(&self, check: &str) {
+        let output = self.shell(check);
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert_eq!((output.status.code(), &*said), (Some(1), "These objects have changed\n"));
+    }
+
     fn assert_waits(&self, line: &str, remaining: &str) {
         let output = self.shell(line);
         let [printed, complaint] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
@@ -288,7 +295,7 @@ fn a_parent_must_be_as_it_was_read_and_must_no_longer_wait_for_what_is_deleted()
     assert!(!site.shell(&unchanged).status.success(), "a commit that is not healthy yet");
     site.succeed("kubectl delete kustomizations root");
     site.create(&root);
-    assert!(!site.shell(&unchanged).status.success(), "another object");
+    site.assert_has_changed(&unchanged);
 
     let delete = site.up_to_deletion();
     set_status(json!({ "inventory": { "entries": [] } }));
@@ -327,7 +334,7 @@ fn a_set_that_is_deleted_must_have_no_new_application() {
     let unchanged = site.commands().remove(0);
     site.succeed(&format!("unset KUBECONFIG; {unchanged}"));
     site.generate("new");
-    assert!(!site.shell(&unchanged).status.success());
+    site.assert_has_changed(&unchanged);
 }
 
 #[test]

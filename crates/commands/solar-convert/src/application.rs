@@ -110,7 +110,8 @@ pub(crate) struct Application<'a> {
     pub notes: BTreeSet<String>,
     /// Like `notes`, but only true if it gets a Release.
     pub release_notes: Vec<&'static str>,
-    /// Why its checkouts may differ from what runs. This changes with each commit, so no file has it.
+    /// Reasons why the user's checkouts may differ from what the application runs. They change with each commit, so only the report
+    /// prints them, and the written files do not.
     pub doubts: BTreeSet<String>,
     /// Whether its chart gets another version.
     pub may_restart: bool,

@@ -226,8 +226,10 @@ mod tests {
 
     #[test]
     fn every_shared_type_has_fields() {
-        for (title, schema) in shared() {
-            assert!(schema["properties"].is_object(), "{title}");
+        let shared = shared();
+        assert!(!shared.is_empty());
+        for (title, schema) in shared {
+            assert!(schema["properties"].as_object().is_some_and(|it| !it.is_empty()), "{title}");
         }
     }
 

@@ -104,7 +104,9 @@ impl<'a> Run<'a> {
             .filter(|untried| self.members[at].changes().any(|(change, _)| untried.includes(change)))
     }
 
-    /// Lets the Targets go first that already have an untried change when their stage starts, as after the revert of a later commit.
+    /// Chooses the first Targets of the stage at `at` from those that already have its untried change.
+    ///
+    /// A Target can have the change before its stage starts, for example after a later commit was reverted.
     pub(super) fn resume_trial(&mut self, at: usize) -> Flow {
         let Some(untried) = self.untried(at, at).filter(|_| self.records[at].first.is_empty()) else {
             return Ok(());

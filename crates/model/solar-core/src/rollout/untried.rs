@@ -24,8 +24,8 @@ const MAX_FIRST: usize = 20;
 /// How well a Target is suited to go first, the best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Fitness {
-    /// It has a change that is not stable, from a revision that was created at this time. Otherwise each further edit would take a
-    /// mistake to another healthy Target.
+    /// The Target already runs a change that never became stable. The number is the creation time of that change's revision. Such a
+    /// Target goes first, because each further edit would otherwise take the mistake to another healthy Target.
     Exposed(Reverse<i64>, Presence),
     Healthy,
     Reporting,

@@ -12,7 +12,8 @@ use crate::target_report::Contents;
 /// What the content in a report is to its Release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Role {
-    /// Later content is compared with it: the Release has returned to it, or a person has allowed it.
+    /// Content that may lack workloads, and that later content is compared with. Either the Release has returned to this content, or a
+    /// person has allowed it to be empty.
     Baseline,
     /// A revision that was stable earlier, or an open one that a person has allowed.
     Allowed,
