@@ -1,12 +1,119 @@
-//! The documentation of the structure is true. Cargo enforces the layers between crates.
+//! The documentation of the structure is true.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use serde_json::Value;
+
+/// A crate of the workspace.
+struct Crate {
+    /// Its folder in the repository.
+    folder: String,
+    /// The names of its dependencies without those of its tests, and whether each is optional.
+    dependencies: Vec<(String, bool)>,
+}
+
+impl Crate {
+    /// Returns the folder below `crates` that has it.
+    fn layer(&self) -> Option<&str> {
+        self.folder.strip_prefix("crates/")?.split('/').next()
+    }
+}
+
+/// Returns the crates of the workspace by name.
+fn crates() -> BTreeMap<String, Crate> {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["metadata", "--no-deps", "--offline", "--format-version", "1"]);
+    let output = cargo.current_dir(env!("CARGO_MANIFEST_DIR")).output().expect("cargo runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let metadata: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let read = |package: &Value| {
+        let manifest = PathBuf::from(text(&package["manifest_path"]));
+        let folder = manifest.parent().unwrap().strip_prefix(text(&metadata["workspace_root"])).unwrap();
+        let used = package["dependencies"].as_array().unwrap().iter().filter(|it| it["kind"] != "dev");
+        let dependencies = used.map(|it| (text(&it["name"]), it["optional"] == true)).collect();
+        (text(&package["name"]), Crate { folder: folder.display().to_string(), dependencies })
+    };
+    metadata["packages"].as_array().unwrap().iter().map(read).collect()
+}
+
+/// Returns the source folders of the crates in `layer`.
+fn folders_of(layer: &str) -> Vec<String> {
+    let crates = crates().into_values().filter(|it| it.layer() == Some(layer));
+    let folders: Vec<_> = crates.map(|it| format!("{}/src", it.folder)).collect();
+    assert!(!folders.is_empty(), "crates/{layer} is empty");
+    folders
+}
+
+/// Returns the other layers that a crate of `layer` may use.
+fn layers_below(layer: &str) -> &'static [&'static str] {
+    match layer {
+        "lib" => &[],
+        "model" | "doubles" => &["lib"],
+        "io" | "kpt" => &["lib", "model"],
+        "commands" => &["lib", "model", "io"],
+        _ => panic!("crates/{layer} is no layer of docs/development/architecture.md"),
+    }
+}
+
+#[test]
+fn no_crate_uses_a_higher_layer() {
+    let crates = crates();
+    for (name, user) in &crates {
+        let Some(layer) = user.layer() else {
+            assert!(user.folder.is_empty() || user.folder.starts_with("tests/"), "{name} is in no layer");
+            continue;
+        };
+        let below = layers_below(layer);
+        for (dependency, is_optional) in &user.dependencies {
+            let Some(used) = crates.get(dependency) else { continue };
+            let is_allowed = used.layer().is_some_and(|used| {
+                // The feature `dev` lets `plan` check objects without a cluster.
+                used == layer
+                    || below.contains(&used)
+                    || (layer, used) == ("commands", "doubles") && *is_optional
+            });
+            assert!(is_allowed, "{} must not use {}", user.folder, used.folder);
+        }
+    }
+    // The model does no I/O, so none of the crates that it uses has a runtime.
+    let mut pure: Vec<_> = crates.values().filter(|it| it.layer() == Some("model")).collect();
+    while let Some(user) = pure.pop() {
+        for (dependency, _) in &user.dependencies {
+            assert_ne!(dependency, "tokio", "{} is used in crates/model", user.folder);
+            pure.extend(crates.get(dependency));
+        }
+    }
+    // In the root package, only the commands use these layers.
+    let outer = crates.iter().filter(|(_, it)| matches!(it.layer(), Some("commands" | "doubles")));
+    let outer: Vec<_> = outer.map(|(name, _)| name.replace('-', "_") + "::").collect();
+    for (file, text) in sources("src").into_iter().filter(|(file, _)| !file.starts_with("src/cli/")) {
+        let code = text.lines().take_while(|line| !line.starts_with("#[cfg(") || !line.contains("test"));
+        // The debug pages look like the page of `ui`.
+        for line in code.filter(|line| *line != "use solar_page::STYLE;") {
+            assert!(!outer.iter().any(|name| line.contains(name)), "{file}: {line}");
+        }
+    }
+}
+
+#[test]
+fn each_module_in_the_folder_of_actors_is_an_actor_of_the_design() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let page = fs::read_to_string(root.join(DESIGN)).unwrap();
+    let modules = page.split("`src/actors/").skip(1).filter_map(|path| path.split(['/', '.', '`']).next());
+    let mut listed: BTreeSet<_> = modules.map(str::to_owned).collect();
+    listed.extend(["mod", "shared"].map(str::to_owned));
+    let entries = fs::read_dir(root.join("src/actors")).unwrap().map(|entry| entry.unwrap().path());
+    let found: BTreeSet<_> = entries.map(|path| path.file_stem().unwrap().display().to_string()).collect();
+    assert_eq!(found, listed, "what is no actor belongs below its owner, or in src/actors/shared");
+}
 
 /// The modules of the root package. Each may only use those before it.
-const LAYERS: [&str; 9] =
-    ["manual", "adapters", "agent", "messages", "actors", "telemetry", "runtime", "http", "cli"];
+const LAYERS: [&str; 10] =
+    ["manual", "adapters", "agent", "messages", "actors", "telemetry", "runtime", "http", "debug", "cli"];
 
 #[test]
 fn no_module_uses_a_higher_layer() {
@@ -30,13 +137,12 @@ const TARGET_LAYERS: [&str; 7] = ["base", "past", "wanted", "charts", "next", "b
 fn no_folder_of_the_target_uses_a_higher_one() {
     for (layer, folder) in TARGET_LAYERS.iter().enumerate() {
         for (file, text) in sources(&format!("crates/model/solar-core/src/targets/{folder}")) {
-            let text = text.replace("crate::targets::", "crate::target::");
             let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
             for line in code.take_while(|line| *line != "#[cfg(test)]" && !file.contains("/tests/")) {
-                let sees_cache = ["crate::cache", "view::View"].iter().any(|it| line.contains(it));
+                let sees_cache = ["store::cache", "view::View"].iter().any(|it| line.contains(it));
                 assert!(!(*folder == "next" && sees_cache), "{file}: a rule only reads its `Facts`");
                 // The exports at the top would hide where an item comes from.
-                let mut used = line.split("crate::target::").skip(1);
+                let mut used = line.split("crate::targets::").skip(1);
                 let is_lower =
                     |path: &str| TARGET_LAYERS[..layer].iter().any(|it| path.starts_with(&format!("{it}::")));
                 assert!(used.all(is_lower) && !line.contains("super::super"), "{file}: {line}");
@@ -53,17 +159,9 @@ fn no_source_folder_has_the_name_of_build_output() {
     }
 }
 
-/// The crates with the code behind the commands of `src/cli`.
-const COMMAND_CRATES: [&str; 4] = [
-    "crates/commands/solar-command/src",
-    "crates/commands/solar-page/src",
-    "crates/commands/solar-plan/src",
-    "crates/commands/solar-transfer/src",
-];
-
 #[test]
 fn commands_read_the_fleet_through_solar_fleet() {
-    let files = ["src/cli"].into_iter().chain(COMMAND_CRATES).flat_map(sources);
+    let files = folders_of("commands").into_iter().chain(["src/cli".to_owned()]).flat_map(|it| sources(&it));
     for (file, text) in files.filter(|(file, _)| !file.starts_with("src/cli/dev/")) {
         for call in ["watcher(", "continue_token"] {
             assert!(!text.contains(call), "{file} has `{call}`: use solar_fleet::Source");
@@ -83,8 +181,10 @@ fn the_list_of_files_for_a_new_kind_is_complete() {
     }
     let kinds: Vec<String> = solar_api::crds().into_iter().map(|crd| crd.spec.names.kind).collect();
     let mut needed = BTreeSet::new();
-    for source in
-        ["src", "crates/model/solar-api/src", "crates/model/solar-core/src"].into_iter().chain(COMMAND_CRATES)
+    let commands = folders_of("commands");
+    for source in ["src", "crates/model/solar-api/src", "crates/model/solar-core/src"]
+        .into_iter()
+        .chain(commands.iter().map(String::as_str))
     {
         for (file, text) in sources(source) {
             let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
