@@ -69,13 +69,16 @@ digests: ## Print a digest of the controller's writes for each known seed, and f
 mutants: ## Check that the tables notice each change of a rule for holds and removals; needs cargo-mutants
 	$(CARGO) mutants --profile dev --package solar-core --file 'crates/model/solar-core/src/targets/next/*.rs' --cargo-arg=--lib -- -- targets::next
 
-RELEASED ?= ad3e25b7
+RELEASED ?= 822a78b2
+# The crates of that commit which do not call themselves internal, and which can be published.
+LIBRARIES = $(shell git ls-tree -r --name-only $(RELEASED) crates | grep -E '^crates/([^/]+/){1,2}Cargo.toml$$' | while read -r file; do \
+	git show $(RELEASED):$$file | grep -qE '^(description = .*an internal crate|publish = false)' || basename $${file%/*}; done)
 # Without a shared folder, the dependencies are compiled again for each crate, and for each of its two versions.
 semver: export CARGO_BUILD_BUILD_DIR := $(TARGET_DIR)/semver-build
 semver: ## Compare the library crates with the commit RELEASED; skipped without cargo-semver-checks
 	@if $(CARGO) semver-checks --version >/dev/null 2>&1; then \
 		$(CARGO) semver-checks --baseline-rev $(RELEASED) --release-type minor \
-			$$(git ls-tree --name-only $(RELEASED):crates | grep -vx solar-core | sed 's/^/--package /'); \
+			$(addprefix --package ,$(filter-out solar-core,$(LIBRARIES))); \
 		else echo 'skipped: cargo-semver-checks is missing, so the library crates are not compared' >&2; fi
 
 lint: ## Check formatting and lints; warnings are errors
