@@ -68,15 +68,16 @@ impl Site {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// Asserts that `line` fails in its wait for a parent, which still lists the `remaining` children.
-    #[track_caller]
     /// Asserts that `check` fails because the objects have changed, and not because kubectl has failed.
+    #[track_caller]
     fn assert_has_changed(&self, check: &str) {
         let output = self.shell(check);
         let said = String::from_utf8_lossy(&output.stderr);
         assert_eq!((output.status.code(), &*said), (Some(1), "These objects have changed\n"));
     }
 
+    /// Asserts that `line` fails in its wait for a parent, which still lists the `remaining` children.
+    #[track_caller]
     fn assert_waits(&self, line: &str, remaining: &str) {
         let output = self.shell(line);
         let [printed, complaint] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
