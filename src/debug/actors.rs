@@ -112,7 +112,7 @@ impl<'a> Selection<'a> {
             return;
         }
         let is_wanted = |kind: &str| filter.kind.is_none_or(|wanted| wanted.0 == kind);
-        // They come last in every other order.
+        // Passivated actors come last in every order except that by name.
         let may_be_rows = self.rows.len() < filter.rows() || filter.sort == Sort::Name;
         if !may_be_rows && filter.namespace.is_none() && filter.name.is_none() {
             let wanted = totals.iter().filter(|(kind, _)| is_wanted(kind));

@@ -49,7 +49,7 @@ impl Blockers {
         }
         self.add(&Link::full_pool(parts), parts.renders.queued, None);
         let link = Link::limit(parts, None);
-        // This number includes the Targets.
+        // `limited` already includes the waiting Targets, so it replaces the number that their chains have added.
         self.0.remove(&link.what);
         self.add(&link, parts.reconciles.limited, None);
     }

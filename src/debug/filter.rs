@@ -14,7 +14,7 @@ pub const MAX_ROWS: usize = 1_000;
 /// The longest time between the two readings of `window`.
 const LONGEST_WINDOW: Duration = Duration::from_secs(60);
 
-/// All states of actors. The others are those of the metric `solar_actors`.
+/// All states of actors. Except for `passivated`, they are the states in the metric `solar_actors`.
 const STATES: [&str; 5] = ["idle", "queued", "running", "background", PASSIVATED];
 
 /// The format of a response.

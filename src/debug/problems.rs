@@ -194,7 +194,7 @@ fn process(survey: &Survey) -> Option<Problem> {
 
 /// Groups the interrupted watches by cause.
 fn interrupted_watches(watches: &[Watch]) -> Vec<Problem> {
-    // The time until the last failed attempt counts, because the watch may work since then.
+    // An interruption only counts until its last failed attempt, not until now, because the watch may have worked since then.
     let is_late = |watch: &&Watch| {
         let times = watch.problem_since.zip(watch.last_attempt);
         times.is_some_and(|(since, last)| between(since, last) >= WATCH_PATIENCE)
@@ -259,7 +259,7 @@ fn hanging(remark: &Remark) -> Problem {
 
 /// Groups the Targets and other objects that are not ready by cause.
 fn blocked(survey: &Survey) -> Vec<Problem> {
-    // With each problem comes whether it affects only Targets.
+    // The flag beside each problem says whether that problem affects only Targets.
     let mut groups: BTreeMap<String, (Problem, bool)> = BTreeMap::new();
     let is_late = |chain: &&Chain| {
         let since = chain.links.first().and_then(|first| first.since);

@@ -20,7 +20,7 @@ use crate::messages::render_pool::JobStep;
 
 /// The longest chain of RenderTasks that wait for each other.
 const MAX_TASKS: usize = 3;
-/// The actor of the object before it in a chain.
+/// The name of a link that stands for an actor. The link before it in the chain is that actor's object.
 pub const ITS_ACTOR: &str = "its actor";
 /// A reconcile of this length is worth mentioning.
 const SLOW: std::time::Duration = std::time::Duration::from_secs(5);
@@ -278,7 +278,7 @@ impl Sources<'_> {
         }
     }
 
-    /// An object whose conditions report no problem.
+    /// Adds an object whose conditions report no problem to `chain`, with what its actor is doing.
     fn actor(&self, chain: &mut Chain, key: &ActorKey, kind: &'static str) {
         let since = (self.actor)(key).map(|snapshot| self.times.of(snapshot.since));
         let state = (self.actor)(key).map_or("has nothing to do", |snapshot| match snapshot.state {

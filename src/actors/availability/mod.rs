@@ -169,7 +169,7 @@ impl RegistryActor {
             return self.answer(version, ComponentVersionMessage::CheckStarted);
         }
         metrics::counter!("solar_availability_throttled_total").increment(1);
-        // A full queue has room again by the time it is served.
+        // A request that found the queue full gets the estimate for the last place. The queue has room again by that time.
         let before = before.unwrap_or(QUEUE);
         let now = self.app.now();
         let estimate = self.next_slot() + self.pace() * u32::try_from(before).unwrap_or(u32::MAX);
@@ -202,7 +202,7 @@ impl RegistryActor {
                 }
                 break;
             };
-            // A push or a scan may have got the 429.
+            // The host may be paused because it has answered a push or a scan with 429, even if no check was refused.
             if let Some(rest) = self.app.descriptors.pause_of(&host) {
                 self.turns.pause(&host, Some(rest), rest, now);
                 continue;

@@ -30,7 +30,7 @@ pub struct Fetched {
 #[derive(Clone, Debug)]
 pub struct Failure {
     pub(super) progress: PackageProgress,
-    /// Whether it is tried again. Nothing announces a corrected Secret or a new tag.
+    /// Whether the download is tried again. It needs a timer, because no event announces a corrected Secret or a new tag.
     pub(super) may_pass: bool,
 }
 

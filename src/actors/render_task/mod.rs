@@ -212,14 +212,16 @@ async fn save_status(
         let (before, now) =
             (render_task::failure(&stored.conditions), render_task::failure(&status.conditions));
         let message = now.map_or("", |failure| failure.message.as_str());
-        // The reason also tells whether a retry is running, which is not a change.
+        // Compares the types of the conditions, not their reasons. A reason also changes when a retry starts, which needs no log
+        // line.
         let before = before.map(|failure| failure.type_.as_str());
         let now = now.map(|failure| failure.type_.as_str());
         log_change("RenderTask", &ctx.key.object, before, now, message);
         let mut cached = CachedRenderTask::from(&written);
         cached.seen_created = task.seen_created;
         if status.digest.is_some() {
-            // Finished tasks would displace the Releases that other Targets still need.
+            // A finished task leaves the cache of whole objects. It would otherwise displace Releases that other Targets still
+            // need.
             ctx.app.payloads.forget::<RenderTask>(&ctx.key.object);
         } else {
             ctx.app.payloads.keep(written);

@@ -25,8 +25,8 @@ use super::{access, bootstrap_tags, signing};
 /// How many of the newest tags are tried. A tag may be gone by now, or hold the placeholder of a cleanup.
 const ATTEMPTS: usize = 3;
 
-/// Looks up the charts of `target` and of its former names in `registry`. `up_to` is that of the step. If the Target comes
-/// from a backup, that is older than `since`.
+/// Looks up the charts of `target` and of its former names in `registry`. `up_to` comes from the step that asks for this look-up.
+/// If the Target was restored from a backup, that backup is older than `since`.
 pub async fn look_up(
     app: Arc<App>,
     target: CachedTarget,

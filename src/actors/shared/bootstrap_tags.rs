@@ -31,7 +31,7 @@ pub async fn versions(
     let asked = app.now();
     let refused = match app.patient_registry.certain_tags(endpoint, repository).await {
         Ok(tags) => {
-            // With a RenderArtifact, a push may be on its way.
+            // The repository only counts as empty if no RenderArtifact exists for it. Otherwise a push may already be on its way.
             if tags.as_ref().is_some_and(Vec::is_empty) && known == 0 {
                 app.empty_repositories.insert(&endpoint.host, repository, asked);
             }
@@ -47,9 +47,10 @@ pub async fn versions(
     if !refused.is_unauthorized() {
         return Err(refused);
     }
-    // The newest artifact may be waiting for its chart.
+    // The chart of the newest RenderArtifact may not be pushed yet, so the version before it counts, too.
     let mut existing: BTreeSet<i64> = [known - 1, known].into_iter().filter(|version| *version > 0).collect();
-    // After a restore, later charts follow. With a wrong password, the registry refuses these requests, too.
+    // After a restore from a backup, the registry has charts above `known`, so their tags are tried one by one. If the list was
+    // refused because of a wrong password, the registry refuses these requests, too.
     for version in known + 1..=known + MAX_PROBES {
         match app
             .patient_registry

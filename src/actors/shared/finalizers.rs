@@ -25,7 +25,8 @@ pub async fn protect<K: Namespaced>(
     let mut is_added = addition.lock().await;
     match *is_added {
         Some(true) => return Ok(()),
-        // After a failure, all others try at the same time. One after another, they could wait for many timeouts.
+        // The first referrer has failed, so all waiting referrers try at the same time. If they took turns, the last one could
+        // wait for many timeouts.
         Some(false) => {
             drop(is_added);
             return ensure::<K>(app, meta, finalizer).await.map(drop);

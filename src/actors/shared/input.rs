@@ -1,4 +1,6 @@
-//! Runs work on foreign input within the [memory budget](crate::adapters::memory), and notes the work that runs alone.
+//! Runs work on foreign input within the [memory budget](crate::adapters::memory).
+//!
+//! Work that runs alone is noted in an annotation of its object while it runs. If the process dies, the next one finds that note.
 
 use kube::core::PartialObjectMeta;
 use serde_json::{Value, json};
@@ -24,9 +26,10 @@ pub(in crate::actors) struct Work<'a> {
 }
 
 impl Work<'_> {
-    /// Runs `attempt` for an object of the kind `K`, and again with more memory until it fits or has had the most.
+    /// Runs `attempt` for an object of the kind `K`. If the attempt outgrows its reservation, it runs again with more memory,
+    /// until it fits or has had the largest reservation.
     ///
-    /// An attempt must change nothing that it cannot repeat before it has asked for all of its memory.
+    /// Until an attempt has asked for all of its memory, it must only make changes that are safe to repeat.
     pub async fn run<K: Namespaced, T, F: Future<Output = T>>(
         self,
         app: &App,

@@ -112,7 +112,8 @@ pub(in crate::cli) fn namespace_name(text: &str) -> Result<String, String> {
     is_possible.then(|| text.to_owned()).ok_or_else(|| "no namespace can have this name".to_owned())
 }
 
-/// Returns the Release in `text`. Its namespace is in that, in the flag `namespace`, or else the `default`.
+/// Returns the name of the Release in `text`. The namespace comes from `text`, or from the flag `namespace`, or else is
+/// `default`.
 pub(in crate::cli) fn release_name(
     text: &str,
     namespace: Option<&str>,

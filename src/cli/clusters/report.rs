@@ -113,7 +113,7 @@ async fn observe(client: &kube::Client, args: &ReportArgs) -> Result<TargetRepor
     }
 }
 
-/// Returns what a report does not show the result of.
+/// Describes what `--wait` still waits for, such as an installation in progress. Returns `None` once the cluster has settled.
 fn unsettled(report: &TargetReportSpec, now: Timestamp) -> Option<String> {
     let is_starting = |health: &Health| health.reason.as_deref() == Some(Health::STARTING);
     let mut charts = report.bootstrap.iter().chain(&report.releases);

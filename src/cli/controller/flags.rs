@@ -209,7 +209,8 @@ impl ControllerArgs {
         }
         let mut addresses = self.addresses().to_vec();
         if self.debug_bind_address.is_none() {
-            // The default of the debug pages gives way to the other servers, which open their ports first.
+            // The default address of the debug pages is not checked for conflicts. The other servers open their ports first, and
+            // the debug pages give way to them.
             addresses.pop();
         }
         for (at, (second, address)) in addresses.iter().enumerate() {

@@ -89,7 +89,7 @@ pub(super) fn after_apply(
 ) -> ExitCode {
     let interval = if Terminal::of_stdout().is_screen { SCREEN_INTERVAL } else { LOG_INTERVAL };
     let (mut shown, mut due) = (Vec::new(), Instant::now());
-    // It adds lines, because a redrawn screen would lose the warnings of `apply`.
+    // Progress is printed as additional lines, because redrawing the screen would erase the warnings of `apply`.
     let mut progress = |report: &Report| {
         let lines = report.progress();
         if lines != shown && Instant::now() >= due {

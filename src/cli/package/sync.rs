@@ -114,7 +114,8 @@ impl Base {
         serde_json::from_slice(&text).map(Some).map_err(refuse)
     }
 
-    /// Writes the version to a folder that has all of its files. Otherwise, the next push would take old files for edits.
+    /// Records this version in `folder`. The folder must already have all files of the version: otherwise, the next push would
+    /// take its old files for edits.
     fn write(&self, folder: &Folder) -> Result<(), String> {
         let text = serde_json::to_string_pretty(self).unwrap_or_default() + "\n";
         write_files(&folder.root, &[(BASE, text.as_bytes())], &[])

@@ -86,7 +86,7 @@ pub async fn execute(
     let mut releases = Vec::new();
     for name in chosen {
         let release = read(client, &name).await?;
-        // A team cannot list the Targets, but its Release tells.
+        // A team may not list the Targets, but the conditions of its Release also say whether a Target holds it.
         let conditions = release.status.iter().flat_map(|it| &it.conditions);
         if !held.contains_key(&name)
             && !conditions.into_iter().any(|it| it.message.contains("accept-restore"))
@@ -139,7 +139,8 @@ async fn read(client: &Client, name: &ObjectName) -> Result<Release, String> {
 }
 
 async fn accept(client: &Client, name: &ObjectName, release: &Release) -> Result<(), String> {
-    // The controller acts on a new value, and this version is later than the one in any earlier annotation.
+    // The controller only acts when the annotation gets a new value. The Release's `resourceVersion` is such a value, because it
+    // is later than the one in any earlier annotation.
     let annotations = json!({ ACCEPT_RESTORE_ANNOTATION: release.resource_version() });
     let patch = Patch::Merge(json!({ "metadata": { "uid": release.uid(), "annotations": annotations } }));
     let api = Api::<Release>::namespaced(client.clone(), &name.namespace);

@@ -250,8 +250,8 @@ fn check_delay(targets: &[CachedTarget], release: Option<&ObjectName>) -> Result
     }
 }
 
-/// Returns the identities of the workloads of `release`, or of all, that `target` keeps until a confirmation. A binding may
-/// still be meant for one, so that only counts if the user has named the Target.
+/// Returns the identities of the workloads of `release`, or of all Releases, that `target` keeps until a confirmation. A workload
+/// that a binding may still refer to only counts if the user has named the Target.
 fn waiting(target: &CachedTarget, release: Option<&ObjectName>, is_named: bool) -> Vec<String> {
     // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
     let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Stopped;

@@ -116,7 +116,7 @@ async fn find(args: &TargetsArgs, client: &Client) -> Result<Vec<Target>, String
     Ok(found)
 }
 
-/// Returns the predicate of a sentence about the result.
+/// Suspends or resumes `target`. Returns the result as words that follow the Target's name, such as "is resumed".
 async fn change(
     client: &Client,
     name: &ObjectName,

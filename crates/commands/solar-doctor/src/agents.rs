@@ -28,7 +28,8 @@ impl Version {
     }
 }
 
-/// Returns the versions, the most common first. A silent cluster or a carried report shows no running agent.
+/// Returns the versions of the running agents, the most common first. A Target is left out if its cluster is silent, or if its
+/// report does not come from an agent.
 pub fn versions(snapshot: &Snapshot) -> Vec<Version> {
     let (cache, mut targets) = (&snapshot.cache, BTreeMap::<_, Vec<_>>::new());
     for target in cache.targets.iter() {

@@ -154,7 +154,8 @@ impl Facts {
         kinds.iter().find_map(gap).map_or(Ok(()), Err)
     }
 
-    /// Like [`Self::need`], for a check of the Targets. Without any, it would pass in vain.
+    /// Like [`Self::need`], and also fails if there is no Target. A check of the Targets would otherwise pass without examining
+    /// anything.
     fn need_targets(&self, kinds: &[&'static str]) -> Result<(), String> {
         self.need(&["Target"]).and(self.need(kinds))?;
         self.snapshot.cache.targets.iter().next().map(drop).ok_or_else(|| "there is no Target".to_owned())

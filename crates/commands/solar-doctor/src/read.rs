@@ -29,7 +29,7 @@ pub async fn facts(
     now: Timestamp,
 ) -> Result<Facts, String> {
     let (source, without_defaults) = (Source::new(client.clone(), namespace), RefCell::new(Vec::new()));
-    // The cache only has what follows from the field.
+    // The cache only has the effects of `spec.defaults`, so the Releases without that field are noted while they are listed.
     let note = |kind, raw: &Raw| {
         if kind == "Release" && raw.parse::<solar_api::Release>().is_ok_and(|it| it.spec.defaults.is_none()) {
             without_defaults.borrow_mut().push(raw.name());
@@ -39,7 +39,7 @@ pub async fn facts(
     if let Some(Err(Gap::Unreachable(why))) = source.snapshot().listing("Target") {
         return Err(unreachable(url, why));
     }
-    // With nothing to check, it would exit with 0.
+    // Fails if there is nothing to check, because `doctor` would otherwise exit with 0.
     let gap = |kind| {
         Some(
             source

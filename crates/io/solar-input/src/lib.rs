@@ -76,7 +76,8 @@ pub fn objects(text: &str) -> Result<Vec<Value>, String> {
     parse(text).map(flattened)
 }
 
-/// Like [`objects`], for a file that a person has written. After a forgotten `---`, the lost object would be deleted.
+/// Like [`objects`], for a file that a person has written. Refuses two objects without `---` between them: the second would
+/// replace the first, and the lost object would then be deleted from the cluster.
 pub fn written_objects(text: &str) -> Result<Vec<Value>, String> {
     filters::check(text.as_bytes())?;
     read(text, Joined::Refused).map(flattened).map_err(sentence)

@@ -129,7 +129,7 @@ fn answer(code: Option<i32>, output: &[u8]) -> Result<Option<Credentials>, Strin
     match code {
         Some(0) if serde_json::from_slice::<Value>(output).is_ok() => Ok(credentials(output)),
         Some(0) => Err("has printed no JSON".to_owned()),
-        // The protocol of the helpers has these words for it.
+        // The protocol of credential helpers prescribes these words for a host without credentials.
         _ if String::from_utf8_lossy(output).contains("credentials not found") => Ok(None),
         Some(code) => Err(format!("has failed with exit code {code}")),
         None => Err("was killed".to_owned()),

@@ -37,8 +37,8 @@ static LISTENER: LazyLock<std::io::Result<Listener>> = LazyLock::new(|| {
     Ok(Listener { cancel, running })
 });
 
-/// Runs `work` on another thread, and returns its result. A signal cancels the token, and ends the process as soon as
-/// `work` has returned. Later signals, and a second one, end it at once.
+/// Runs `work` on another thread, and returns its result. A signal cancels the token, and ends the process as soon as `work` has
+/// returned. A second signal ends the process at once, and so does a signal that arrives after `work` has returned.
 pub fn interruptible<T: Send>(
     work: impl FnOnce(&CancellationToken) -> Result<T, Vec<String>> + Send,
 ) -> Result<T, Vec<String>> {

@@ -42,7 +42,7 @@ impl Phase {
             | (available::TYPE, _, available::NO_DIGEST | available::REGISTRY_NOT_CONFIGURED)
             | (.., summary::NOT_PUSHED | discovered::AWAITING_WEBHOOK)
             | (.., accepted::UNIQUE_NAME_TAKEN | accepted::ANTI_AFFINITY) => Self::Ready,
-            // It sums up Targets, which have conditions of their own.
+            // The condition `Installed` of a Release only sums up its Targets, which have conditions of their own.
             (installed::TYPE, ..) if kind == "Release" => Self::Ready,
             (.., installed::SILENT) => Self::Silent,
             (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS | following::VERSION_SKIPPED)

@@ -148,7 +148,7 @@ impl RenderJob for ChartJob {
     fn run(self: Arc<Self>, rendered: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob {
         let span = self.span.clone();
         let run = async move {
-            // The slot is of more use to the jobs for other hosts.
+            // While the registry host is paused, the job ends at once, so that a job for another host can use its render slot.
             if let Some(rest) = self.app.registry.pause_of(&self.host) {
                 return (JobOutcome::PushDenied { retry_after: Some(rest) }, None);
             }
@@ -174,7 +174,8 @@ impl RenderJob for ChartJob {
     }
 
     fn admission(&self, admission: Admission) {
-        // The task assumes that its job is admitted. The message is only worth a reconcile if it may replace an older one.
+        // The task's actor assumes that its job is admitted. `Admitted` causes a reconcile, so it is only sent if it may have to
+        // replace an earlier refusal.
         if matches!(admission, Admission::Admitted) && !self.was_refused {
             return;
         }

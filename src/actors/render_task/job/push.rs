@@ -41,10 +41,11 @@ pub(super) struct Push {
     pub(super) chart: Arc<ReadyChart>,
 }
 
-/// A chart in the tag that has the rendered files.
+/// A chart that the tag already holds, and whose files equal the rendered ones.
 struct Existing {
     digest: Digest,
-    /// Its package, with the rendered config and annotations. If the Registry signs, this has `digest`.
+    /// The package of the existing chart, with the rendered config and annotations. If the Registry signs its charts, the digest
+    /// of this artifact equals `digest`.
     content: Artifact,
 }
 
@@ -121,7 +122,7 @@ impl Push {
         let is_checked = condition::find(&conditions, summary::READY).is_some();
         if !is_checked || condition::is_true(&conditions, summary::READY) != work {
             let to = ActorKey::new(REGISTRY, registry.clone());
-            // The next regular check comes to the same result.
+            // A lost message does no harm, because the Registry's next regular check comes to the same result.
             let _ = app.actors.send(&to, self.job.submitter.clone(), CredentialsUsed { work });
         }
     }
@@ -273,7 +274,8 @@ impl Push {
         Ok(registry.has_blob(endpoint, &self.task.coordinates.repository, &layer).await?)
     }
 
-    /// Pushes the chart to its tag. If it `is_signed`, only the tag is missing.
+    /// Pushes the chart to its tag. If the chart `is_signed`, signing has already pushed it by its digest, so only the tag is
+    /// set.
     async fn upload(&self, endpoint: &Endpoint, is_signed: bool) -> Result<Digest, JobEnd> {
         let (registry, at, chart) = (&self.job.app.registry, &self.task.coordinates, &self.chart.artifact);
         let push = async {

@@ -1,4 +1,5 @@
-//! The repositories that were just found without any tag. The first chart for such a repository need not check its own.
+//! The repositories that were just found without any tag. The first push to such a repository need not check whether its tag
+//! exists.
 
 use std::num::NonZeroUsize;
 use std::sync::{Mutex, PoisonError};
@@ -9,7 +10,7 @@ use solar_core::time::moment::Moment;
 
 /// How long a list of tags counts. Another client could push meanwhile.
 const FRESH: Duration = Duration::from_secs(5);
-/// Far more repositories than Targets begin within that time.
+/// The most repositories that are remembered. Far fewer new Targets start within [`FRESH`].
 const REMEMBERED: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
 
 pub(in crate::actors) struct EmptyRepositories(Mutex<LruCache<String, Moment>>);
@@ -21,7 +22,7 @@ impl Default for EmptyRepositories {
 }
 
 impl EmptyRepositories {
-    /// Notes that the registry has listed no tags, in response to a request from `asked`.
+    /// Notes that the registry has listed no tags. `asked` is the moment at which that request was sent.
     pub fn insert(&self, host: &str, repository: &str, asked: Moment) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).put(format!("{host}/{repository}"), asked);
     }

@@ -63,7 +63,8 @@ impl Options {
     /// Returns whether actors of `kind` run.
     pub fn runs(&self, kind: ActorKind) -> bool {
         match &self.controllers {
-            // For the Components of Releases with `spec.chart`. The actors of versions watch the same kinds.
+            // Releases with `spec.chart` need this actor for their Components, even without discovery. It needs no further watch,
+            // because the actors of ComponentVersions watch the same kinds.
             _ if kind == solar_core::discovery::COMPONENT_DISCOVERY => {
                 self.discovery || self.runs(RELEASE) && self.runs(COMPONENT_VERSION)
             }

@@ -189,7 +189,7 @@ impl<'a> Account<'a> {
     /// Creates what is missing, and returns the uid of the ServiceAccount.
     pub async fn create(&self) -> Result<String, String> {
         let target = self.target;
-        // RBAC cannot limit `create` to a name, so the agent cannot do this.
+        // This command creates the empty TargetReport. The agent may not, because RBAC cannot limit `create` to one name.
         let empty = TargetReport::new(&target.name, TargetReportSpec::default());
         match self.api().create(&PostParams::default(), &empty).await.map_err(Problem::from) {
             Ok(_) | Err(Problem::AlreadyExists) => {}

@@ -37,7 +37,8 @@ tolerations, the node selector and the roles of --agent-may-read. Only --read-on
 {{- $readOnly = or $readOnly (has "--read-only" (.args | default list)) }}
 {{- end }}
 "#;
-/// Also an empty list is printed. If the field left the chart, Helm would delete all of it, with the entry from `connect`.
+/// The field `imagePullSecrets` of the chart's template, which is printed even if the list is empty. If the field left the chart,
+/// Helm would delete the whole list, including the entry that `connect` has added.
 const PULL_SECRETS: &str = "      imagePullSecrets: {{ .Values.imagePullSecrets | default list | toJson }}\n";
 
 /// What differs between the objects for one cluster and the chart for all.

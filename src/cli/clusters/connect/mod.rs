@@ -177,7 +177,7 @@ impl Job<'_> {
         let source = cluster.bootstrap(&flux::oci_repositories()).await?;
         let release = cluster.bootstrap(&flux::helm_releases()).await?;
         let default_account = cluster.check_flux().await?;
-        // A repair must not take the account away.
+        // If `connect` runs again without naming a ServiceAccount, the HelmRelease keeps the one that it has.
         let kept = release.as_ref().and_then(|it| it["spec"]["values"]["serviceAccountName"].as_str());
         let service_account = args.service_account.as_deref().or(kept).map(str::to_owned);
         cluster.check_account(service_account.as_deref(), default_account.as_deref()).await?;
@@ -270,7 +270,8 @@ impl Job<'_> {
         objects: &mut Vec<Value>,
         address: &kube::config::Cluster,
     ) -> Result<Option<Value>, String> {
-        // An agent keeps a connection that works. Only after a restart does its report prove another address.
+        // A running agent keeps a connection that works, so its report would not prove that a new address works. This checksum
+        // restarts the agent when the address changes.
         let checksum = STANDARD.encode(Sha256::digest(json!(address).to_string()));
         let annotations = json!({ "checksum/management": checksum });
         let Some((running, owner)) = self.cluster.delivered_agent().await? else {
@@ -345,7 +346,8 @@ impl Job<'_> {
                 ));
             }
             let copy_name = checks::name_on_cluster(name, &config, registries)?;
-            // The recipe for a new pull password delivers such a Secret. Kubernetes would refuse the copy, and so end a repair.
+            // The documented way to change a pull password delivers an immutable Secret. Kubernetes would refuse to overwrite it
+            // with the copy, and that error would stop `connect` when it repairs a cluster.
             let present = self.cluster.get::<Secret>(&copy_name).await?.unwrap_or_default();
             let present_config = present.data.as_ref().and_then(|it| it.get(DOCKER_CONFIG));
             if present.immutable == Some(true) && present_config != data.get(DOCKER_CONFIG) {
@@ -416,7 +418,8 @@ impl Job<'_> {
         for object in &plan.objects {
             needs_new_report |= self.cluster.apply(object).await? && object["kind"] == "Deployment";
         }
-        // The rollout of a Release is not for this command to wait for.
+        // If a Release delivers the agent, this command only waits for a new Pod after it has patched the Deployment itself. It
+        // does not wait for the rollout of that Release.
         let mut owns_pod = true;
         if let Some(settings) = &plan.agent_settings {
             owns_pod = self.cluster.patch_agent(settings).await?;

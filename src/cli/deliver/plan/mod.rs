@@ -21,7 +21,8 @@ pub fn run(args: &PlanArgs) -> ExitCode {
         Ok(plan) => plan,
         Err(message) => {
             warn(&format!("error: {message}"));
-            // A pipeline posts this in place of its last comment.
+            // The error is also printed as Markdown, so that a pipeline can post it in place of its last comment on the pull
+            // request.
             if args.output == Format::Markdown {
                 Terminal::print(solar_plan::failure_as_markdown(&message).trim_end());
             }
