@@ -265,7 +265,7 @@ fn sources(folder: &str) -> BTreeMap<String, String> {
 fn a_crate_has_one_program_for_its_integration_tests() {
     let mut programs: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for file in sources("crates").into_keys() {
-        if let [_, name, "tests", program] | [_, name, "tests", program, "main.rs"] =
+        if let [_, _, name, "tests", program] | [_, _, name, "tests", program, "main.rs"] =
             file.split('/').collect::<Vec<_>>()[..]
         {
             programs.entry(name.to_owned()).or_default().push(program.to_owned());

@@ -203,7 +203,8 @@ fn prefixed(text: &str) -> impl Iterator<Item = &str> {
 fn the_page_annotations_has_every_name_with_our_prefix_in_the_code() {
     let mut texts = Vec::new();
     sources(&path("src"), &mut texts);
-    for entry in fs::read_dir(path("crates")).unwrap() {
+    let layers = fs::read_dir(path("crates")).unwrap();
+    for entry in layers.flat_map(|layer| fs::read_dir(layer.unwrap().path()).unwrap()) {
         sources(&entry.unwrap().path().join("src"), &mut texts);
     }
     let pages = pages();
