@@ -62,7 +62,18 @@ pub fn name_and_fields(kind: &str, object: &Value, namespace: &str) -> Result<Ob
     if let Some(sentence) = solar_api::malformed_text(kind, &object["spec"]) {
         return Err(format!("{kind} {name}: {sentence}"));
     }
+    if kind == "ComponentVersion" && lacks_component(&object["spec"]) {
+        return Err(format!(
+            "{kind} {name} needs the name of its component: set spec.componentRef or spec.componentName"
+        ));
+    }
     Ok(name)
+}
+
+/// Returns whether the `spec` of a ComponentVersion names no component, which the API server refuses.
+fn lacks_component(spec: &Value) -> bool {
+    let name = spec["componentName"].as_str().unwrap_or_default();
+    spec["componentRef"].is_null() && solar_api::component_object_name(name).is_empty()
 }
 
 /// Adds the defaults of its CRD to an object of `kind`, as the API server does.
@@ -144,4 +155,27 @@ pub fn check_shorthand(name: &ObjectName, spec: &ReleaseSpec) -> Result<(), Stri
         return Err("spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there".to_owned());
     }
     spec.chart.iter().try_for_each(|source| Chart::new(name, source).component_spec().map(drop))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_needs_a_reference_or_the_name_of_its_component() {
+        let refusal = "ComponentVersion fleet/a needs the name of its component: set spec.componentRef or spec.componentName";
+        for (spec, expected) in [
+            (json!({ "componentRef": { "name": "web" } }), None),
+            (json!({ "componentName": "acme.example/web" }), None),
+            (json!({ "componentName": "/" }), Some(refusal)),
+            (json!({ "tag": "1.0.0" }), Some(refusal)),
+        ] {
+            let object = json!({ "metadata": { "name": "a" }, "spec": spec });
+            assert_eq!(
+                name_and_fields("ComponentVersion", &object, "fleet").err().as_deref(),
+                expected,
+                "{spec}"
+            );
+        }
+    }
 }

@@ -30,6 +30,7 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter) -> Page {
         .names()
         .chain(snapshot.cache.component_versions.iter().map(|it| &it.component))
         .collect();
+    let total = names.len();
     let is_selected = |name: &&ObjectName| {
         let name = name.to_string();
         filter.get("name").is_none_or(|it| name.contains(&it.to_lowercase()))
@@ -37,7 +38,7 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter) -> Page {
     };
     let names: Vec<_> = names.into_iter().filter(is_selected).collect();
     let page = filter.page(names.len(), COMPONENTS);
-    let below = html! { (counted(snapshot.cache.components.len(), "Component")) " with " (counted(snapshot.cache.component_versions.len(), "version")) };
+    let below = html! { (counted(total, "Component")) " with " (counted(snapshot.cache.component_versions.len(), "version")) };
     let body = html! {
         (parts::headline(Phase::Idle, "Catalog", below))
         form role="search" { (field(filter, "name", "Name", "contains", [])) button { "Apply" } @if filter.narrows() { a href="/catalog" { "Clear" } } }
