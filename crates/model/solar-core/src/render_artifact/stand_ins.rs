@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::access::hostname;
 use crate::naming::object::ObjectName;
 use crate::relations::grant;
 use crate::render_artifact::CachedRenderArtifact;
@@ -10,8 +11,9 @@ use crate::store::table::IndexKey;
 
 /// Returns the Registries that stand in for that of `artifact`, because its hostname no longer leads to the tag.
 ///
-/// They have the tag's host, and are in the namespace of the artifact or of its Registry. Nothing stands in for a Registry
-/// that is missing, is not granted, or lacks its Secret: another account may have more rights than the user has chosen.
+/// They are in the namespace of the artifact or of its Registry, and have the hostname with the longest path that leads to
+/// the tag. Nothing stands in for a Registry that is missing, is not granted, or lacks its Secret: another account may have
+/// more rights than the user has chosen.
 /// Registries without push credentials do not count, because some registries answer 404 to anonymous requests.
 pub fn stand_ins(cache: &Cache, artifact: &CachedRenderArtifact) -> BTreeSet<ObjectName> {
     let (namespace, at) = (&artifact.meta.name.namespace, &artifact.coordinates);
@@ -24,5 +26,13 @@ pub fn stand_ins(cache: &Cache, artifact: &CachedRenderArtifact) -> BTreeSet<Obj
     let Some(own) = moved else { return BTreeSet::new() };
     let keys = [namespace, &own.meta.name.namespace].map(|namespace| IndexKey::host(namespace, &at.base_url));
     let beside = keys.iter().flat_map(|key| cache.registries.by(key));
-    beside.filter(|it| it.solar_secret.is_some()).map(|it| it.meta.name.clone()).collect()
+    let fitting: Vec<_> = beside
+        .filter(|it| it.solar_secret.is_some() && hostname::is_within(&at.repository, &it.hostname.path))
+        .collect();
+    let longest = fitting.iter().map(|it| it.hostname.path.len()).max();
+    fitting
+        .iter()
+        .filter(|it| Some(it.hostname.path.len()) == longest)
+        .map(|it| it.meta.name.clone())
+        .collect()
 }
