@@ -166,6 +166,7 @@ pub fn objects(password: u32) -> Vec<Value> {
     objects.push(registry("platform", "charts", SHARED_HOST, Some("push"), "pull-charts"));
     objects.push(registry("platform", "outside", OUTSIDE_HOST, Some("push-outside"), "pull-outside"));
     objects.push(registry("team-b", "own", OWN_HOST, Some("push"), "pull-own"));
+    objects.push(registry("team-b", "renamed", OWN_HOST, Some("push"), "pull-own"));
     // Nothing refers to this Registry, so no registry may ever see its account.
     let mut admin = secret("team-b", "admin", OWN_HOST, password);
     let config = json!({ "auths": { OWN_HOST: { "username": "admin", "password": "never-used" } } });
@@ -351,6 +352,8 @@ pub fn action(
         34..38 => {
             let (namespace, name) = pick(rng, "Target")?;
             let registry = match rng.u32(0..3) {
+                // It begins with `own`, so its charts keep their addresses.
+                0 if name == "b-0" => json!({ "name": "renamed", "namespace": null }),
                 0 if namespace == "team-b" => json!({ "name": "own", "namespace": null }),
                 1 => json!({ "name": "outside", "namespace": "platform" }),
                 _ => json!({ "name": "charts", "namespace": "platform" }),

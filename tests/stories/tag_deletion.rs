@@ -8,6 +8,7 @@ use kube_embedded::{Fault as ApiFault, FaultRule, Verb};
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation};
 use oci_registry::{Artifact, Digest, Endpoint, Reference};
 use serde_json::json;
+use solar_api::names::{REPLACED_AT_ANNOTATION, SUSPEND_ANNOTATION};
 use test_support::scene::{
     HERE, RELEASE, Traffic, add_sibling, assert_sibling_lives, cleanup_failure, delete_target,
     install_platform, install_target, is_ready, kill_and_start, pass, ready, registry, secret, tag,
@@ -410,6 +411,72 @@ fn a_target_takes_over_a_tag_that_cannot_be_deleted_for_lack_of_a_secret() {
             sim.shut_down().await;
         });
     }
+}
+
+#[test]
+fn replaced_charts_are_deleted_with_the_account_of_a_renamed_registry() {
+    // A suspended Target only follows the new name when it is deleted.
+    for is_suspended in [false, true] {
+        on_paused_time(move || async move {
+            let mut keeping = options();
+            keeping.target.keep_bootstraps = 3;
+            let (server, store) = test_support::test_servers();
+            let mut sim = Simulation::over(server, store, keeping.clone());
+            install_platform(&sim);
+            install_target(&sim, "one", "charts");
+            sim.until("the Target is ready", Simulation::all_ready).await;
+            sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": 2 } } }))
+                .await;
+            sim.until("two charts are replaced", |sim| {
+                let bindings = sim.server.objects("RenderBinding");
+                bindings
+                    .filter(|it| it["metadata"]["annotations"][REPLACED_AT_ANNOTATION].is_string())
+                    .count()
+                    == 2
+            })
+            .await;
+
+            sim.server.install(secret("fleet", "renamed", "solar-dev")).unwrap();
+            sim.server.install(registry("fleet", "renamed", "renamed")).unwrap();
+            let change = json!({
+                "metadata": { "annotations": { SUSPEND_ANNOTATION: is_suspended.then_some("true") } },
+                "spec": { "renderRegistryRef": { "name": "renamed" } },
+            });
+            sim.patch("targets", "fleet", "one", change).await;
+            sim.delete(&format!("{HERE}/registries/charts")).await;
+            sim.delete("/api/v1/namespaces/fleet/secrets/push").await;
+            kill_and_start(&mut sim, "controller", "next", keeping);
+            let is_gone = |sim: &Simulation| sim.server.get_object("Registry", "fleet", "charts").is_none();
+            if !is_suspended {
+                sim.until("the old Registry is gone", is_gone).await;
+            }
+            assert_eq!(sim.tags().len(), 4);
+            delete_target(&sim, "one").await;
+            until_all_gone(&sim).await;
+            sim.until("the old Registry is gone", is_gone).await;
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
+fn an_imported_artifact_without_a_registry_is_deleted_with_that_of_its_target() {
+    on_paused_time(|| async {
+        let mut sim = ready().await;
+        sim.server.fence("controller");
+        let imported = json!({ "metadata": { "ownerReferences": null }, "spec": { "registryRef": null } });
+        for (kind, plural) in [("RenderArtifact", "renderartifacts"), ("RenderBinding", "renderbindings")] {
+            for object in sim.server.objects(kind).collect::<Vec<_>>() {
+                sim.patch(plural, "fleet", object["metadata"]["name"].as_str().unwrap(), imported.clone())
+                    .await;
+            }
+        }
+        sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": 2 } } })).await;
+        let old = sim.tags();
+        kill_and_start(&mut sim, "controller", "next", options());
+        sim.until("the old charts are gone", |sim| sim.tags().is_disjoint(&old)).await;
+        sim.shut_down().await;
+    });
 }
 
 // ---- rejected writes ----

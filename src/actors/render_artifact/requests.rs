@@ -317,8 +317,17 @@ pub(super) async fn mark_replaced(
     owner: &Owner,
     replaced: Replaced,
 ) -> Result<(), ReconcileError> {
+    repoint(ctx, owner).await?;
     for binding in with_view(ctx, |view, _| render_artifact::not_marked_replaced(view, owner, replaced)) {
         correct(ctx, owner, &binding, json!({}), Some(replaced)).await?;
+    }
+    Ok(())
+}
+
+/// Makes the bindings of `owner` name its current Registry, if that can delete the tag.
+async fn repoint(ctx: &Context<RenderArtifactKind>, owner: &Owner) -> Result<(), ReconcileError> {
+    for (binding, registry) in with_view(ctx, |view, _| render_artifact::to_repoint(view, owner)) {
+        patch_binding(ctx, &binding, refer_to_registry(&ctx.key.object.namespace, &registry)).await?;
     }
     Ok(())
 }
@@ -335,6 +344,14 @@ async fn correct(
         "annotations": Replaced::annotations(replaced),
         "ownerReferences": [controlled_by::<Target>(&owner.target, &owner.uid)],
     });
+    patch_binding(ctx, binding, change).await
+}
+
+async fn patch_binding(
+    ctx: &Context<RenderArtifactKind>,
+    binding: &CachedRenderBinding,
+    change: Value,
+) -> Result<(), ReconcileError> {
     let meta = &binding.meta;
     let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
     let patched: RenderBinding = ctx.app.api.merge(&meta.name, expect, change).await?;
@@ -446,6 +463,7 @@ async fn create(
 }
 
 async fn unbind(ctx: &Context<RenderArtifactKind>, owner: &Owner) -> Result<(), ReconcileError> {
+    repoint(ctx, owner).await?;
     let now = ctx.app.now();
     let decision = with_view(ctx, |view, memory| render_artifact::unbind(view, memory, owner, now));
     remove_bindings(ctx, decision).await

@@ -15,6 +15,7 @@ mod memory;
 mod next;
 mod options;
 mod pruning;
+mod repointing;
 mod requests;
 mod same_tag;
 mod stand_ins;
@@ -28,9 +29,10 @@ pub use former_hosts::{Comparison, FormerHosts};
 pub use memory::{ArtifactMemory, BackgroundTask, TagCheck, Ticket, UNANSWERED_WRITE, Written};
 pub use next::{ArtifactStep, FOREIGN_CHART, next};
 pub use options::ArtifactOptions;
+pub use repointing::repointed;
 pub use requests::{
     BindDecision, BindingChange, Owner, PushDecision, PushRequest, UnbindDecision, bind, not_marked_replaced,
-    open_push, pin, release, unbind,
+    open_push, pin, release, to_repoint, unbind,
 };
 pub use same_tag::{duplicate, on_other_hosts, others};
 pub use stand_ins::stand_ins;

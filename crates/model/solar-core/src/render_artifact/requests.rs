@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::cleanup::CleanupProblem;
 use super::memory::{ArtifactMemory, BackgroundTask, Reads, Start, Ticket};
+use super::repointing::{current_registry, repointed};
 use super::view::{Bindings, View};
 use crate::charts::coordinates::Coordinates;
 use crate::naming::object::ObjectName;
@@ -166,6 +167,12 @@ pub fn not_marked_replaced(
     not_marked_replaced.cloned().collect()
 }
 
+/// Returns the bindings of `owner` that must name [another Registry](repointed), each with that Registry.
+pub fn to_repoint(view: &View<'_>, owner: &Owner) -> Vec<(Arc<CachedRenderBinding>, ObjectName)> {
+    let own = view.bindings.of_owner(&owner.target).filter(|it| belongs_to(it, owner) || has_no_owner(it));
+    own.filter_map(|it| Some((it.clone(), repointed(view.bindings.cache, it)?.clone()))).collect()
+}
+
 /// The steps for a request to unbind, in this order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct UnbindDecision {
@@ -191,13 +198,19 @@ pub fn unbind(view: &View<'_>, memory: &mut ArtifactMemory, owner: &Owner, now: 
 }
 
 /// Decides how to delete the bindings `leaving`. The remaining bindings determine the artifact's Registry first.
+///
+/// If none of them names one, a leaving binding that names its Target's current Registry does. It may have been
+/// [repointed] only just now.
 pub fn release(view: &View<'_>, leaving: Vec<Arc<CachedRenderBinding>>) -> UnbindDecision {
     if leaving.is_empty() {
         return UnbindDecision::default();
     }
     let pinned = view.artifact.as_ref().and_then(|artifact| artifact.registry.clone());
     let goes = |binding: &CachedRenderBinding| leaving.iter().any(|it| it.meta.name == binding.meta.name);
+    let is_current =
+        |it: &CachedRenderBinding| current_registry(view.bindings.cache, it) == it.registry.as_ref();
     let repin = pin(&view.bindings, |binding| !goes(binding))
+        .or_else(|| pin(&view.bindings, is_current))
         .filter(|wanted| view.artifact.is_some() && Some(wanted) != pinned.as_ref());
     UnbindDecision { repin, delete: leaving }
 }

@@ -41,7 +41,7 @@ impl<'w> View<'w> {
 /// The bindings of an artifact. Thousands of Targets may share a chart, so no request may scan all bindings.
 #[derive(Debug)]
 pub struct Bindings<'w> {
-    cache: &'w Cache,
+    pub(super) cache: &'w Cache,
     artifact: ObjectName,
     /// Bindings that differ from the cache; `None` if the binding is gone.
     own: BTreeMap<Arc<str>, Option<Arc<CachedRenderBinding>>>,

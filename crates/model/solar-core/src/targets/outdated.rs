@@ -21,7 +21,7 @@ use crate::access::host;
 use crate::charts::layout;
 use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
-use crate::render_artifact::CachedRenderArtifact;
+use crate::render_artifact::{CachedRenderArtifact, repointed};
 use crate::render_binding::{CachedRenderBinding, Replaced};
 use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::reporting::quota;
@@ -103,7 +103,7 @@ pub(super) fn plan(
         let steps = if chart.version.is_some() { &mut bootstrap_bindings } else { &mut bindings };
         if is_kept || left.is_some() {
             wanted.artifacts.insert(chart.binding.artifact.clone());
-            steps.extend(chart.note());
+            steps.extend(chart.note(view));
         } else {
             steps.push(unbind(chart.binding));
         }
@@ -274,9 +274,11 @@ impl<'a> OldChart<'a> {
             && !self.lies_in(registry)
     }
 
-    /// Returns the step that marks the binding with the replacement, and restores its owner reference.
-    fn note(&self) -> Option<TargetStep> {
-        let is_noted = self.binding.replaced.is_some() && self.binding.controller.is_some();
+    /// Returns the step that marks the binding with the replacement, restores its owner reference, and updates its Registry.
+    fn note(&self, view: &View<'_>) -> Option<TargetStep> {
+        let is_noted = self.binding.replaced.is_some()
+            && self.binding.controller.is_some()
+            && repointed(view.cache, self.binding).is_none();
         let (artifact, replaced) = (self.binding.artifact.name.clone(), self.replaced);
         (!is_noted).then_some(TargetStep::MarkReplaced { artifact, replaced })
     }

@@ -28,6 +28,7 @@ use crate::charts::layout;
 use crate::naming::hash::{self, PayloadHash};
 use crate::naming::object::ObjectName;
 use crate::relations::grant;
+use crate::render_artifact::repointed;
 use crate::render_task::CachedRenderTask;
 use crate::reporting::{condition, quota};
 use crate::store::cache::Cache;
@@ -553,7 +554,11 @@ fn has_effect(cache: &Cache, tasks: &TasksByUid<'_>, target: &CachedTarget, acti
         RecentAction::MarkReplaced(artifact) => {
             let artifact = here(artifact);
             let mut bindings = cache.bindings_between(&target.meta.name, &artifact);
-            bindings.all(|binding| binding.replaced.is_some() && binding.controller.is_some())
+            bindings.all(|binding| {
+                binding.replaced.is_some()
+                    && binding.controller.is_some()
+                    && repointed(cache, binding).is_none()
+            })
         }
         RecentAction::Create(task) => cache.render_tasks.get(&here(task)).is_some(),
         RecentAction::Adopt(uid) => tasks.get(&**uid).is_none_or(|task| task.controller.is_some()),

@@ -310,7 +310,103 @@ fn other_registries_only_stand_in_for_a_granted_one_whose_hostname_has_changed()
     }
 }
 
+#[test]
+fn only_the_registries_with_the_longest_path_to_the_tag_stand_in() {
+    let rows: [(&[&str], &[&str]); 5] = [
+        (&["/admin"], &[]),
+        (&["/te", "/team/other"], &[]),
+        (&["", "/admin"], &[""]),
+        (&["", "/team", "/admin/longer"], &["/team"]),
+        (&["/team/charts", "/team"], &["/team/charts"]),
+    ];
+    let mut artifact = terminating();
+    artifact.spec.repository = format!("team/charts/{}", artifact.spec.repository);
+    for (paths, wanted) in rows {
+        let mut cache = Cache::default();
+        cache.insert(CachedRegistry::from(&support::registry("edge", "charts", "moved.example")));
+        let name = |path: &str| format!("at{}", path.replace('/', "-"));
+        for path in paths {
+            let hostname = format!("{}{path}", artifact.spec.base_url);
+            cache.insert(CachedRegistry::from(&support::registry("edge", &name(path), &hostname)));
+        }
+        let found = render_artifact::stand_ins(&cache, &CachedRenderArtifact::from(&artifact));
+        assert_eq!(found, wanted.iter().map(|path| registry(&name(path))).collect(), "{paths:?}");
+    }
+}
+
 // ---- Unbind and the choice of the Registry ----
+
+/// Returns a cache in which the Target of `binding` has changed to the Registry `platform/new`.
+fn after_a_change(binding: &api::RenderBinding, new: &api::Registry, granted: &[(&str, &str)]) -> Cache {
+    let mut cache = cache(Some(&an_artifact()), std::slice::from_ref(binding));
+    let mut berlin = target("edge", "berlin", "new");
+    berlin.spec.render_registry_ref.namespace = Some("platform".into());
+    cache.insert(CachedTarget::from(&berlin));
+    cache.insert(CachedRegistry::from(new));
+    cache.insert(CachedGrant::from(&support::grant("platform", "edge", granted, &["Registry"])));
+    cache
+}
+
+const BOTH_KINDS: [(&str, &str); 2] = [("Target", "edge"), ("RenderArtifact", "edge")];
+
+fn new_registry() -> api::Registry {
+    support::registry("platform", "new", &coordinates().base_url)
+}
+
+fn name_the_new_registry(binding: &mut api::RenderBinding) {
+    binding.spec.registry_ref =
+        Some(api::ObjectReference { name: "new".into(), namespace: Some("platform".into()) });
+}
+
+#[test]
+fn a_binding_follows_its_target_to_a_registry_that_can_delete_the_chart() {
+    type Change = fn(&mut api::RenderBinding, &mut api::Registry);
+    let rows: [(&str, Change, &[_], bool); 11] = [
+        ("renamed", |_, _| {}, &BOTH_KINDS, true),
+        (
+            "imported",
+            |it, _| (it.metadata.owner_references, it.spec.registry_ref) = (None, None),
+            &BOTH_KINDS,
+            true,
+        ),
+        ("no difference", |it, _| name_the_new_registry(it), &BOTH_KINDS, false),
+        ("another host", |_, it| it.spec.hostname = "other.example".into(), &BOTH_KINDS, false),
+        ("another path", |_, it| it.spec.hostname += "/admin", &BOTH_KINDS, false),
+        ("no account", |_, it| it.spec.solar_secret_ref = None, &BOTH_KINDS, false),
+        (
+            "being deleted",
+            |_, it| it.metadata.deletion_timestamp = terminating().metadata.deletion_timestamp,
+            &BOTH_KINDS,
+            false,
+        ),
+        ("only granted to Targets", |_, _| {}, &BOTH_KINDS[..1], false),
+        ("only granted to artifacts", |_, _| {}, &BOTH_KINDS[1..], false),
+        ("of a person", |it, _| it.spec.owner_kind = "Manual".into(), &BOTH_KINDS, false),
+        (
+            "of an earlier Target",
+            |it, _| it.metadata.owner_references.as_mut().unwrap()[0].uid = "old".into(),
+            &BOTH_KINDS,
+            false,
+        ),
+    ];
+    for (row, change, granted, follows) in rows {
+        let (mut binding, mut new) = (a_binding("berlin", "charts"), new_registry());
+        change(&mut binding, &mut new);
+        let cache = after_a_change(&binding, &new, granted);
+        let found =
+            render_artifact::to_repoint(&view(&cache, &mut ArtifactMemory::default()), &owner("berlin"));
+        let found: Vec<_> = found.into_iter().map(|(_, registry)| registry).collect();
+        assert_eq!(found, Vec::from_iter(follows.then(|| ObjectName::new("platform", "new"))), "{row}");
+    }
+}
+
+#[test]
+fn the_last_binding_leaves_the_current_registry_of_its_target_to_the_artifact() {
+    let mut binding = a_binding("berlin", "charts");
+    name_the_new_registry(&mut binding);
+    let decision = unbind_from(&after_a_change(&binding, &new_registry(), &BOTH_KINDS), &owner("berlin"));
+    assert_eq!(decision.repin, Some(ObjectName::new("platform", "new")));
+}
 
 fn unbind_from(cache: &Cache, owner: &Owner) -> render_artifact::UnbindDecision {
     let mut memory = ArtifactMemory::default();

@@ -18,7 +18,7 @@ use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::CachedRegistryBinding;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::render_artifact::CachedRenderArtifact;
+use solar_core::render_artifact::{CachedRenderArtifact, repointed};
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
 use solar_core::render_task::CachedRenderTask;
 use solar_core::store::cache::{Cache, HasTable};
@@ -486,6 +486,7 @@ impl Model {
     fn mark_replaced(&mut self, target: &ObjectName, artifact: &str, replaced: Replaced) {
         let owners = self.owned_meta(target, "").owner_references;
         let uid = self.uid(target);
+        let cache = self.cache();
         let held = self.bindings.values_mut().filter(|binding| {
             binding.spec.render_artifact_ref.name == artifact
                 && (owned(&binding.metadata, &uid) || is_lost(binding, target))
@@ -493,10 +494,13 @@ impl Model {
         for binding in held {
             let noted = Replaced::annotations(Some(replaced));
             let noted: BTreeMap<String, String> = serde_json::from_value(noted).unwrap();
-            let before = binding.metadata.clone();
+            let before = binding.clone();
+            if let Some(registry) = repointed(&cache, &CachedRenderBinding::from(&before)) {
+                binding.spec.registry_ref = Some(registry.reference_from(&target.namespace));
+            }
             binding.metadata.annotations = Some(noted);
             binding.metadata.owner_references.clone_from(&owners);
-            assert_ne!(binding.metadata, before, "a write without a difference");
+            assert_ne!(*binding, before, "a write without a difference");
         }
     }
 

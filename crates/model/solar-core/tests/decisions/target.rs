@@ -1468,6 +1468,26 @@ fn a_replaced_chart_is_kept_for_the_grace_period_and_its_task_deleted_at_once() 
     assert_eq!(model.plan(BERLIN).wake_after, None);
 }
 
+#[test]
+fn the_bindings_of_replaced_and_held_charts_follow_a_renamed_registry() {
+    let mut model = ready();
+    model.options.keep_bootstraps = 3;
+    touch_values(&mut model, "edge/web", 2);
+    model.settle();
+    model.versions.retain(|name, _| !name.name.starts_with("db"));
+    model.settle();
+    let tags = model.tag_names();
+    let mut renamed = support::registry("edge", "renamed", "registry.example.com");
+    renamed.spec.target_pull_secret_name = Some("pull".into());
+    put(&mut model.registries, renamed);
+    model.targets.get_mut(&name(BERLIN)).unwrap().spec.render_registry_ref.name = "renamed".into();
+    model.settle();
+    let named: BTreeSet<_> =
+        model.bindings.values().map(|it| &*it.spec.registry_ref.as_ref().unwrap().name).collect();
+    assert_eq!((named, model.tag_names()), (["renamed"].into(), tags));
+    assert_eq!(model.plan(BERLIN).steps, []);
+}
+
 /// The grace period is one hour for each chart, even with a change every twenty minutes.
 #[test]
 fn each_chart_has_its_own_grace_period() {

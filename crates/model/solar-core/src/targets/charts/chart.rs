@@ -13,7 +13,7 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::names;
 use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
-use crate::render_artifact::CachedRenderArtifact;
+use crate::render_artifact::{CachedRenderArtifact, repointed};
 use crate::render_task::{self, CachedRenderTask};
 use crate::reporting::condition;
 use crate::store::memo::{LARGEST_INPUT, Memo};
@@ -156,7 +156,8 @@ pub(crate) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartStat
 }
 
 /// Returns the request to bind the `artifact` of a held entry, if the Target is not bound to it. That is so after a
-/// restore or a rename, or if the chart was replaced meanwhile.
+/// restore or a rename, or if the chart was replaced meanwhile. The request also corrects a binding that names an earlier
+/// Registry.
 pub(crate) fn keep(
     view: &View<'_>,
     owned: &Owned,
@@ -164,7 +165,8 @@ pub(crate) fn keep(
     artifact: &CachedRenderArtifact,
 ) -> Option<TargetStep> {
     let name = &artifact.meta.name;
-    let is_bound = owned.binding_to(name).is_some_and(|binding| binding.replaced.is_none());
+    let is_bound =
+        owned.binding_to(name).is_some_and(|it| it.replaced.is_none() && repointed(view.cache, it).is_none());
     let is_answered = view.memory.answers.contains_key(&name.name);
     if is_bound || is_answered || artifact.meta.terminating || !registry.pushes_to(&artifact.coordinates) {
         return None;
