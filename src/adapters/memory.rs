@@ -8,13 +8,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use allowance::{Allowance, Exceeded};
 use fair_queue::FairQueue;
-use tokio::sync::oneshot;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 /// The number of shares of each size, and that size in [`PARTS`] of the budget.
 const SIZES: [(usize, usize); 3] = [(24, 1), (4, 8), (1, 72)];
 const PARTS: usize = 128;
 /// Work that is known to need no more than this takes no share. The limits on reconciles and renders bound it.
 const NEGLIGIBLE: usize = 512 << 10;
+/// What [`Need::Little`] may hold outside its allowance: the object, and a reply of the function runner with its copies.
+const UNCOUNTED: usize = 12 << 20;
 const ADVICE: &str = "make it smaller, or raise --input-memory of the controller";
 
 /// A namespace, and a sort of work in it.
@@ -27,7 +29,8 @@ pub enum Need {
     Bytes(usize),
     /// It finds out while it runs.
     Unknown,
-    /// It finds out while it runs, and a limit of its own bounds how many run at once. So it begins without a share.
+    /// It finds out while it runs, and probably needs little. So it begins without a share, unless so much other work has
+    /// done so that it could fill the budget. Then it is like [`Self::Unknown`].
     Little,
     /// The large share, so that it runs alone.
     Alone,
@@ -35,7 +38,13 @@ pub enum Need {
 
 /// The budget.
 #[derive(Debug)]
-pub struct Budget([Arc<Shares>; 3]);
+pub struct Budget {
+    shares: [Arc<Shares>; 3],
+    /// The allowance of [`Need::Little`].
+    little: usize,
+    /// Limits how much of that work runs without a share.
+    places: Arc<Semaphore>,
+}
 
 /// The shares of one size.
 #[derive(Debug)]
@@ -66,11 +75,17 @@ pub struct Reservation {
     /// Whether it is the large share.
     pub is_alone: bool,
     _share: Option<Arc<Share>>,
+    _place: Option<Arc<OwnedSemaphorePermit>>,
 }
 
 impl Reservation {
-    fn without_share(bytes: usize) -> Self {
-        Self { allowance: Allowance::new(bytes, ADVICE), is_alone: false, _share: None }
+    fn without_share(bytes: usize, place: Option<OwnedSemaphorePermit>) -> Self {
+        Self {
+            allowance: Allowance::new(bytes, ADVICE),
+            is_alone: false,
+            _share: None,
+            _place: place.map(Arc::new),
+        }
     }
 
     /// Returns what the next attempt needs, if this one has outgrown its share. Its result must not be used then.
@@ -82,14 +97,16 @@ impl Reservation {
 impl Budget {
     /// Creates a budget of `bytes`.
     pub fn new(bytes: usize) -> Self {
-        Self(SIZES.map(|(count, parts)| {
+        let shares = SIZES.map(|(count, parts)| {
             Arc::new(Shares { count, bytes: bytes / PARTS * parts, queue: Mutex::default() })
-        }))
+        });
+        let little = NEGLIGIBLE.max(shares[0].bytes / 4);
+        Self { shares, little, places: Arc::new(Semaphore::new(bytes / (little + UNCOUNTED))) }
     }
 
     /// Refuses work that no share is large enough for.
     pub fn admit(&self, bytes: usize) -> Result<(), Exceeded> {
-        Allowance::new(self.0[2].bytes, ADVICE).check(bytes)
+        Allowance::new(self.shares[2].bytes, ADVICE).check(bytes)
     }
 
     /// Waits for the `bytes` that values of an object in `namespace` take. Refuses them if no share is large enough.
@@ -100,10 +117,13 @@ impl Budget {
 
     /// Waits for the smallest share that meets `need`, or else for the large one.
     pub async fn reserve(&self, flow: &Flow, need: Need) -> Reservation {
-        let [smaller @ .., large] = &self.0;
+        let [smaller @ .., large] = &self.shares;
         let shares = match need {
-            Need::Bytes(..=NEGLIGIBLE) => return Reservation::without_share(NEGLIGIBLE),
-            Need::Little => return Reservation::without_share(NEGLIGIBLE.max(smaller[0].bytes / 4)),
+            Need::Bytes(..=NEGLIGIBLE) => return Reservation::without_share(NEGLIGIBLE, None),
+            Need::Little => match self.places.clone().try_acquire_owned() {
+                Ok(place) => return Reservation::without_share(self.little, Some(place)),
+                Err(_) => &smaller[0],
+            },
             Need::Bytes(bytes) => smaller.iter().find(|shares| bytes <= shares.bytes).unwrap_or(large),
             Need::Unknown => &smaller[0],
             Need::Alone => large,
@@ -113,6 +133,7 @@ impl Budget {
             allowance: Allowance::new(shares.bytes, ADVICE),
             is_alone: Arc::ptr_eq(shares, large),
             _share: share,
+            _place: None,
         }
     }
 }
@@ -202,14 +223,18 @@ mod tests {
     }
 
     #[test]
-    fn work_that_begins_without_a_share_never_waits_and_needs_one_to_grow() {
-        for (size, kib) in [(8, 512), (256, 512), (1024, 2048)] {
-            let (budget, a) = (Budget::new(size * MIB), flow("a"));
-            let held: Vec<_> =
-                (0..99).filter_map(|_| budget.reserve(&a, Need::Little).now_or_never()).collect();
-            assert_eq!((held.len(), held[0].allowance.left()), (99, kib << 10), "{size} MiB");
+    fn the_budget_limits_how_much_work_begins_without_a_share() {
+        for (size, places, kib) in [(64, 5, 512), (256, 20, 512), (1024, 73, 2048)] {
+            let (budget, [a, b]) = (Budget::new(size * MIB), ["a", "b"].map(flow));
+            let now = |flow| budget.reserve(flow, Need::Little).now_or_never();
+            let mut held: Vec<_> = (0..99).filter_map(|_| now(&a)).collect();
+            // The others have taken the eight small shares that one namespace gets.
+            assert_eq!((held.len(), held[0].allowance.left()), (places + 8, kib << 10), "{size} MiB");
+            assert!(now(&b).is_some(), "{size} MiB: another namespace does not wait");
             assert!(held[0].allowance.exceed().is_err());
             assert_eq!(held[0].outgrown(), Some(Need::Bytes((kib << 10) + 1)), "{size} MiB");
+            held.remove(0);
+            assert!(now(&a).is_some(), "{size} MiB: the place is free again");
         }
     }
 

@@ -3,6 +3,9 @@
 use std::fs;
 use std::path::Path;
 
+use kube::api::{Patch, PatchParams, PostParams};
+use serde_json::json;
+use solar_api::{PackageRevision, PackageRevisionResources};
 use test_bed::function_server::{Health, Server};
 use test_bed::wait_until;
 use tokio::runtime::Runtime;
@@ -26,12 +29,15 @@ fn start(folder: &Path, server: &Server, timeout: &str) -> Dev {
     dev
 }
 
+fn kptfile(name: &str, image: &str) -> String {
+    format!(
+        "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: {name}\npipeline:\n  mutators:\n  - image: {image}\n"
+    )
+}
+
 /// Pushes the example with `image` as its only function, and waits up to `timeout` for the result.
 fn push(folder: &Path, image: &str, timeout: &str) -> (bool, String) {
-    let kptfile = format!(
-        "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: web\npipeline:\n  mutators:\n  - image: {image}\n"
-    );
-    fs::write(folder.join("web/Kptfile"), kptfile).unwrap();
+    fs::write(folder.join("web/Kptfile"), kptfile("web", image)).unwrap();
     package(folder, &["push", "web", "web-v1", "--wait", "--timeout", timeout])
 }
 
@@ -85,12 +91,48 @@ fn a_function_that_hangs_is_retried_and_named_in_a_condition() {
     assert!(dev.interrupt());
 }
 
-/// Returns the condition `Ready` of the example.
-async fn ready(kubeconfig: &Path) -> String {
+#[test]
+fn twenty_small_packages_of_one_namespace_are_at_the_function_runner_at_once() {
+    let runtime = runtime();
+    let server = runtime.block_on(Server::start(Health::Serving));
+    let folder = tempfile::tempdir().unwrap();
+    let dev = start(folder.path(), &server, "4m");
+    let client = runtime.block_on(client(&folder.path().join("data/kubeconfig")));
+    let revisions = kube::Api::<PackageRevision>::namespaced(client.clone(), "fleet");
+    let contents = kube::Api::<PackageRevisionResources>::namespaced(client, "fleet");
+    let names: Vec<_> = (0..20).map(|number| format!("small-{number}")).collect();
+    for name in &names {
+        let spec = json!({ "packageName": name, "repository": "small", "workspaceName": "v1", "source": { "init": {} } });
+        let revision = PackageRevision::new(name, serde_json::from_value(spec).unwrap());
+        runtime.block_on(revisions.create(&PostParams::default(), &revision)).unwrap();
+    }
+    for name in &names {
+        let is_ready = || {
+            let status = runtime.block_on(revisions.get(name)).unwrap().status.unwrap_or_default();
+            status.conditions.iter().any(|it| it.type_ == "Ready" && it.status == "True")
+        };
+        assert_eq!(wait_until("the first files are rendered", is_ready), Ok(()), "{name}");
+    }
+    for name in &names {
+        let change = Patch::Merge(
+            json!({ "spec": { "resources": { "Kptfile": kptfile(name, "example.com/hang:v1") } } }),
+        );
+        runtime.block_on(contents.patch(name, &PatchParams::default(), &change)).unwrap();
+    }
+    let all = wait_until("all functions run", || server.calls.borrow().running >= names.len());
+    assert_eq!(all, Ok(()), "{:?}", *server.calls.borrow());
+    assert!(dev.interrupt());
+}
+
+async fn client(kubeconfig: &Path) -> kube::Client {
     let config = kube::config::Kubeconfig::read_from(kubeconfig).unwrap();
     let config = kube::Config::from_custom_kubeconfig(config, &Default::default()).await.unwrap();
-    let client = kube::Client::try_from(config).unwrap();
-    let api: kube::Api<solar_api::PackageRevision> = kube::Api::namespaced(client, "fleet");
+    kube::Client::try_from(config).unwrap()
+}
+
+/// Returns the condition `Ready` of the example.
+async fn ready(kubeconfig: &Path) -> String {
+    let api: kube::Api<PackageRevision> = kube::Api::namespaced(client(kubeconfig).await, "fleet");
     let status = api.get("web-v1").await.unwrap().status.unwrap();
     let ready = status.conditions.into_iter().find(|condition| condition.type_ == "Ready").unwrap();
     format!("{} {} {}", ready.status, ready.reason, ready.message)

@@ -116,12 +116,7 @@ impl PackageJob {
         let running =
             revision.status.as_ref().and_then(|status| status.rendering_prr_resource_version.as_deref());
         let is_suspect = running == Some(request) || interruption::count(&revision.metadata, request) > 0;
-        let need = match (is_suspect, self.app.options.max_concurrent_renders) {
-            (true, _) => Need::Alone,
-            // Without a limit on renders, only the shares bound how many packages are in memory.
-            (false, 0) => Need::Unknown,
-            (false, _) => Need::Little,
-        };
+        let need = if is_suspect { Need::Alone } else { Need::Little };
         let work = Work { object: &self.submitter.object, sort: "functions", subject: request, need };
         work.run::<PackageRevision, _, _>(&self.app, |reservation| {
             self.render(reservation, slot_guard.clone())
