@@ -40,6 +40,7 @@ on_both_servers! {
     pipeline::a_shared_tag_is_deleted_with_the_last_target_that_uses_it,
     pipeline::deleting_everything_leaves_no_objects_and_no_tags,
     pipeline::deleting_the_crds_finishes_and_leaves_no_tags,
+    pipeline::a_dry_run_shows_that_a_namespace_or_a_crd_is_being_deleted,
     pipeline::a_profile_follows_the_labels_of_targets,
     pipeline::foreground_and_background_deletion_delete_owned_objects,
     pipeline::deleting_a_namespace_deletes_its_tags_if_the_credentials_are_in_another_namespace,

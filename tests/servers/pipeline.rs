@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use solar_api::RenderArtifact;
 use solar_controller::adapters::clock::Clock;
+use solar_controller::adapters::kubernetes::Api;
+use solar_core::naming::object::ObjectName;
 use test_support::program::{Log, Program};
 use test_support::test_cluster::{NAMESPACES, ServerKind, TestCluster, is_ready, name};
 
@@ -187,6 +190,40 @@ pub fn deleting_the_crds_finishes_and_leaves_no_tags(kind: ServerKind) {
     }
     cluster.until("the CRDs are gone", Some(&program.log), || paths.iter().all(|path| cluster.is_gone(path)));
     assert_eq!(cluster.tags(), BTreeSet::new());
+}
+
+/// The controller recognizes the refusal for a CRD by its text, which a new version of Kubernetes could change.
+pub fn a_dry_run_shows_that_a_namespace_or_a_crd_is_being_deleted(kind: ServerKind) {
+    let Some(cluster) = TestCluster::without_crds(kind, "closed") else { return };
+    cluster.install_crds_of(|kind| kind == "RenderArtifact");
+    cluster.install_namespaces();
+    let spec =
+        json!({ "baseURL": "registry.example", "repository": "web", "tag": "v1", "renderTaskRef": "web" });
+    let artifact = |name: &str| RenderArtifact::new(name, serde_json::from_value(spec.clone()).unwrap());
+    // Its finalizer keeps the namespace and the CRD.
+    let mut kept = artifact("kept");
+    kept.metadata.finalizers = Some(vec!["example.com/kept".into()]);
+    for namespace in NAMESPACES {
+        cluster.ensure(&cluster.solar(namespace, "renderartifacts"), &json!(kept));
+    }
+    let api = Api::new(cluster.client.clone());
+    let answers = |namespace: &str| {
+        ["kept", "absent"].map(|name| {
+            let at = ObjectName::new(cluster.namespace(namespace), name);
+            cluster.runtime.block_on(api.is_closed_to(&at, &artifact(name))).ok()
+        })
+    };
+    let (open, closed) = ([Some(false); 2], [Some(true); 2]);
+    assert_eq!(answers("fleet"), open);
+    assert!(cluster.is_gone(&cluster.fleet("renderartifacts/absent")));
+
+    cluster.delete(&fleet_path(&cluster), "Background");
+    cluster.until("the namespace is closed", None, || answers("fleet") == closed);
+    assert_eq!(answers("platform"), open);
+
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    cluster.delete(&format!("{crds}/renderartifacts.solar.opendefense.cloud"), "Background");
+    cluster.until("the CRD is closed", None, || answers("platform") == closed);
 }
 
 pub fn a_profile_follows_the_labels_of_targets(kind: ServerKind) {
