@@ -1,5 +1,6 @@
 //! The targets of log lines whose module has another path. Users filter logs by these names, so they do not follow the folders.
 
+pub const ACCESS: &str = "solar_controller::actors::access";
 pub const APP: &str = "solar_controller::actors::app";
 pub const CHART_SIGNING: &str = "solar_controller::actors::chart_job::sign";
 pub const FAILURES: &str = "solar_controller::actors::failures";
