@@ -7,6 +7,7 @@ use std::process::Command;
 use serde_json::{Value, json};
 use solar_api::conditions::ready::HARMLESS;
 use solar_controller::telemetry::metrics::{FAMILIES, Measure};
+use solar_core::delivery::reasons::RolloutReason;
 
 /// Labels that Prometheus adds, and the label of histogram buckets.
 const ADDED: [&str; 3] = ["namespace", "job", "le"];
@@ -275,4 +276,12 @@ fn a_failing_target_is_one_whose_reason_is_not_harmless() {
         }
     }
     assert!(checked >= 3, "only {checked} expressions select failing Targets");
+}
+
+#[test]
+fn the_alert_for_stalled_rollouts_has_the_reasons_that_are_stuck() {
+    let stuck = RolloutReason::ALL.iter().filter(|it| it.meaning().need.is_stuck());
+    let alert = alerts().into_iter().find(|it| it["alert"] == "SolarRolloutStalled").unwrap();
+    let reasons = text(&alert["expr"]).split('"').nth(1).unwrap().split('|');
+    assert_eq!(reasons.collect::<BTreeSet<_>>(), stuck.map(|it| it.as_str()).collect());
 }

@@ -70,6 +70,7 @@ pub const HARMLESS: &[&str] = &[
     rolled_out::AWAITING_APPROVAL,
     rolled_out::AWAITING_CHECK,
     rolled_out::PAUSED,
+    rolled_out::OUTSIDE_WINDOW,
 ];
 
 /// `RegistryResolved` of a Target or RegistryBinding.

@@ -4,8 +4,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde::Serialize;
 use solar_api::conditions::{
     accepted, available, deletion_blocked, discovered, following, installed, ready, releases_resolved,
-    removing, render_task, rolled_out, summary,
+    removing, render_task, summary,
 };
+use solar_core::delivery::reasons::Need;
 
 /// What an object needs, in the order in which to look at it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -45,12 +46,16 @@ impl Phase {
             // The condition `Installed` of a Release only sums up its Targets, which have conditions of their own.
             (installed::TYPE, ..) if kind == "Release" => Self::Ready,
             (.., installed::SILENT) => Self::Silent,
-            (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS | following::VERSION_SKIPPED)
-            | (.., rolled_out::AWAITING_APPROVAL | rolled_out::AWAITING_CHECK)
-            | (.., rolled_out::PAUSED | rolled_out::OUTSIDE_WINDOW) => Self::Idle,
-            (_, "Unknown", _)
-            | (.., installed::INSTALLING | rolled_out::PROGRESSING | rolled_out::SOAKING)
-            | (.., accepted::TARGET_NOT_RESOLVED) => Self::Updating,
+            (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS | following::VERSION_SKIPPED) => {
+                Self::Idle
+            }
+            (_, status, reason) if let Some(need) = Need::of(reason) => match need {
+                Need::Window | Need::Person => Self::Idle,
+                _ if status == "Unknown" => Self::Updating,
+                Need::Nothing | Need::Patience => Self::Updating,
+                Need::Confirmation | Need::Correction | Need::Acceptance | Need::Revert => Self::Failed,
+            },
+            (_, "Unknown", _) | (.., installed::INSTALLING | accepted::TARGET_NOT_RESOLVED) => Self::Updating,
             // The Release has a problem of its own.
             (.., accepted::MISSING_DEPENDENCIES) if kind == "ReleaseBinding" => Self::Updating,
             (.., reason) if ready::HARMLESS.contains(&reason) => Self::Updating,

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use serde::Serialize;
 use solar_api::conditions::profile_ready;
 use solar_api::{RolloutPhase, Stall};
-use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::effect;
 use solar_core::release::{CachedRelease, ReleaseState};
@@ -34,7 +33,7 @@ pub fn held(cache: &Cache) -> Vec<Held> {
     let mut counts = BTreeMap::new();
     for (release, reason) in cache.targets.iter().flat_map(|target| &target.holds) {
         // Such a Release gives way, or runs elsewhere. Otherwise it has a problem of its own.
-        if !matches!(reason, HoldReason::Leaving | HoldReason::NotAccepted) {
+        if reason.need().is_some() {
             *counts.entry((*reason, release)).or_default() += 1;
         }
     }

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StageStatus;
-use solar_api::conditions::{STALLED, deliverable, rolled_out};
+use solar_api::conditions::{deliverable, rolled_out};
+use solar_core::delivery::reasons::{DeliverableReason, Need};
 use solar_core::reporting::condition;
 use solar_core::reporting::wording::counted;
 use solar_explain::escape;
@@ -112,10 +113,11 @@ pub(super) async fn follow(
 
 /// Returns the exit code if there is nothing left to wait for. `hold` is the reason of a [`hold`].
 fn ending(is_rolled_out: bool, reason: &str, hold: Option<&str>) -> Option<u8> {
-    match (is_rolled_out, hold) {
+    match (is_rolled_out, hold.map(Need::of)) {
         (true, None) => Some(COMPLETE),
-        (true, Some(deliverable::HELD)) | (_, Some(deliverable::CHECK_FAILED)) => Some(HAS_STALLED),
-        _ => STALLED.contains(&reason).then_some(HAS_STALLED),
+        // While the rollout is open, its budgets decide whether a held Target stops it.
+        (true, Some(Some(Need::Acceptance))) | (_, Some(Some(Need::Correction))) => Some(HAS_STALLED),
+        _ => Need::of(reason).is_some_and(Need::is_stuck).then_some(HAS_STALLED),
     }
 }
 
@@ -123,9 +125,7 @@ fn ending(is_rolled_out: bool, reason: &str, hold: Option<&str>) -> Option<u8> {
 /// installation, or on a Target that joins.
 fn hold<'a>(subject: &'a Subject<'_>) -> Option<&'a Condition> {
     let found = condition::find(&subject.release.status.as_ref()?.conditions, deliverable::TYPE)?;
-    [deliverable::HELD, deliverable::AWAITING_CHECK, deliverable::CHECK_FAILED]
-        .contains(&&*found.reason)
-        .then_some(found)
+    DeliverableReason::named(&found.reason)?.meaning().withholds_revision.then_some(found)
 }
 
 fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
@@ -188,6 +188,8 @@ mod tests {
             (false, rolled_out::PROGRESSING, Some(deliverable::HELD), None),
             (false, rolled_out::PROGRESSING, Some(deliverable::CHECK_FAILED), Some(1)),
             (false, rolled_out::BUDGET_EXCEEDED, None, Some(1)),
+            (false, rolled_out::REVISION_NOT_STORED, None, Some(1)),
+            (false, rolled_out::OUTSIDE_WINDOW, None, None),
         ] {
             assert_eq!(ending(is_rolled_out, reason, hold), expected, "{reason} {hold:?}");
         }

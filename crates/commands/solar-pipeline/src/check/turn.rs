@@ -5,6 +5,7 @@ use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_api::{
     CheckReference, CheckResult, Release, ReleaseStatus, RolloutPhase, RolloutStatus, StagePhase,
 };
+use solar_core::delivery::reasons::{DeliverableReason, RolloutReason};
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 use solar_core::rollout;
@@ -43,6 +44,15 @@ fn asks_for_check(condition: &Condition) -> bool {
     [rolled_out::AWAITING_CHECK, rolled_out::CHECK_FAILED].contains(&&*condition.reason)
 }
 
+/// Returns whether no check can follow until something is corrected. Without stages, the main condition is `Ready`, which also repeats
+/// the faults of the spec.
+fn is_stuck(condition: &Condition) -> bool {
+    match RolloutReason::named(&condition.reason) {
+        Some(reason) => reason.meaning().need.is_stuck(),
+        None => STALLED.contains(&&*condition.reason) || condition.reason == deliverable::HELD,
+    }
+}
+
 fn replaced<T>(old: &str, new: &str) -> Result<T, Halt> {
     Err(Halt::End(CheckEnding::Unfinished(format!("The Release has revision {new} now, not {old}"))))
 }
@@ -55,7 +65,7 @@ fn current<'a>(release: &'a Release, revision: &str) -> Result<(&'a ReleaseStatu
     let cached = CachedRelease::from(release);
     let both = release.status.as_ref().zip(current_condition(release)).filter(|_| !cached.is_undecided);
     let (status, main) = both.ok_or_else(|| Halt::Wait(UNSEEN.to_owned()))?;
-    if cached.version().is_none() && !STALLED.contains(&&*main.reason) {
+    if cached.version().is_none() && !is_stuck(main) {
         return Err(Halt::Wait(format!("The chart has no version yet. {}", main.message)));
     }
     match &status.rollout {
@@ -89,7 +99,7 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
     let state = status.rollout.as_ref();
     let staged = state.filter(|it| it.phase == RolloutPhase::Staged);
     let hold = condition::find(&status.conditions, deliverable::TYPE)
-        .filter(|it| asks_for_check(it) || it.reason == deliverable::HELD);
+        .filter(|it| DeliverableReason::named(&it.reason).is_some_and(|it| it.meaning().withholds_revision));
     let is_asked = asks_for_check(main) || hold.is_some_and(asks_for_check);
 
     let is_own =
@@ -130,7 +140,7 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
     }
 
     let cause = hold.filter(|_| main.status == "True").unwrap_or(main);
-    if STALLED.contains(&&*cause.reason) || cause.reason == deliverable::HELD {
+    if is_stuck(cause) {
         return stop(&*cause.message);
     }
     let wait = || Err(Halt::Wait(cause.message.clone()));
@@ -250,6 +260,7 @@ mod tests {
             ("CheckFailed done=canary open=eu result=Failed", "smoke eu r2", "Ok(\"eu"),
             ("CheckFailed open=eu result=Failed", "smoke", "Stopped"),
             ("BudgetExceeded done=canary open=eu", "smoke", "Stopped"),
+            ("RevisionNotStored done=canary open=eu", "smoke", "Stopped"),
             ("Progressing done=canary result=Passed", "smoke", "already passed"),
             ("Progressing done=canary result=Passed open=us", "smoke", "Wait"),
             ("Paused withdrawn result=Passed", "smoke", "Stopped"),

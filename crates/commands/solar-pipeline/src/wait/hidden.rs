@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use solar_api::conditions::{deliverable, installed};
 use solar_api::{Gate, RolloutPhase, TargetCounts};
+use solar_core::delivery::reasons::Need;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
 use solar_core::store::table::IndexKey;
@@ -68,12 +69,10 @@ pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, item: &mut 
         _ if has_stages && release.rollout_state().is_none_or(|it| it.phase != RolloutPhase::Complete) => {
             WaitState::Done
         }
-        (Some(hold), _) => match &*hold.reason {
-            deliverable::HELD | deliverable::CHECK_FAILED | deliverable::NOT_ACCEPTED => {
-                WaitState::Failing(hold.message.clone())
-            }
-            _ => WaitState::Waiting(hold.message.clone()),
-        },
+        (Some(hold), _) if Need::of(&hold.reason).is_some_and(Need::is_stuck) => {
+            WaitState::Failing(hold.message.clone())
+        }
+        (Some(hold), _) => WaitState::Waiting(hold.message.clone()),
         _ if summary.is_some_and(|it| it.observed_generation != Some(release.meta.generation)) => {
             WaitState::Waiting(UNPROCESSED.to_owned())
         }

@@ -321,12 +321,10 @@ impl Site<'_> {
 
     fn hold(&self, release: &ObjectName) -> Option<Found> {
         let held = self.status.held.iter().find(|it| it.release == release.to_string())?;
-        let standing = match HoldReason::of(held) {
-            HoldReason::Leaving | HoldReason::NotAccepted => return None,
-            HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored | HoldReason::CheckFailed => {
-                WorkloadProgress::Failing
-            }
-            _ => WorkloadProgress::Pending,
+        let standing = if HoldReason::of(held).need()?.is_stuck() {
+            WorkloadProgress::Failing
+        } else {
+            WorkloadProgress::Pending
         };
         Some((standing, targets::message_of(held).into()))
     }

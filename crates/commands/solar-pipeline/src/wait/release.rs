@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{
-    STALLED, component_version_resolved, deliverable, rolled_out, settings_valid, targets_bound, values_valid,
+    component_version_resolved, deliverable, rolled_out, settings_valid, targets_bound, values_valid,
 };
 use solar_api::{Gate, Stall};
+use solar_core::delivery::reasons::RolloutReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::relations::grant;
 use solar_core::relations::share::Share;
@@ -61,11 +62,11 @@ fn rolled_out(view: &View<'_>, release: &CachedRelease) -> WaitState {
         return unseen;
     };
     let why = describe(found);
-    let state = match (&*found.reason, &own.state) {
-        (rolled_out::INVALID | rolled_out::REVISION_NOT_STORED, _) => return WaitState::Failing(why),
-        (_, None) => return WaitState::Waiting(why),
-        (_, Some(state)) => state,
-    };
+    let meaning = RolloutReason::named(&found.reason).map(RolloutReason::meaning);
+    if meaning.is_some_and(|it| !it.has_revision) {
+        return WaitState::Failing(why);
+    }
+    let Some(state) = &own.state else { return WaitState::Waiting(why) };
     // Neither an edit of the ComponentVersion nor an undo changes the generation.
     if view.wanted(release).is_some_and(|it| it != state.revision)
         || own.request.as_ref().is_some_and(|it| state.last_request.as_ref() != Some(&it.id))
@@ -75,7 +76,8 @@ fn rolled_out(view: &View<'_>, release: &CachedRelease) -> WaitState {
     match state.stall.as_ref().map(|it| &*it.reason) {
         _ if found.status == "True" => WaitState::Done,
         _ if rollout::withdrawal(state, &state.revision).is_some() => WaitState::Failed(why),
-        _ if !STALLED.contains(&&*found.reason) => WaitState::Waiting(why),
+        _ if !meaning.is_some_and(|it| it.need.is_stuck()) => WaitState::Waiting(why),
+        // A silent cluster may return, and says nothing against the commit.
         Some(Stall::SILENT) => WaitState::Waiting(why),
         Some(Stall::FAILED) | None => WaitState::Failed(why),
         Some(_) => WaitState::Failing(why),

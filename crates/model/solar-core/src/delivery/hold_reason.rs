@@ -4,6 +4,8 @@ use std::fmt;
 
 use solar_api as api;
 
+use super::reasons::{DeliverableReason, Need};
+
 /// `status.held[].reason`: what other actors and commands need to know of a cause.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum HoldReason {
@@ -98,11 +100,29 @@ impl HoldReason {
         if held.until.is_some() { Self::RemovalDelay } else { Self::of(held) }
     }
 
+    /// Returns the reason of `Deliverable` for a Release with this hold, unless the hold keeps nothing from it. What the hold means
+    /// follows from the [row](DeliverableReason::meaning) of that reason.
+    pub fn on_release(self) -> Option<DeliverableReason> {
+        Some(match self {
+            Self::Faulty | Self::Stopped | Self::Restored => DeliverableReason::Held,
+            Self::TooManyUninstalls | Self::UnbindingNotSeen | Self::KeepNotApplied | Self::MaybeBound => {
+                DeliverableReason::RemovalUnconfirmed
+            }
+            Self::AwaitingCheck => DeliverableReason::AwaitingCheck,
+            Self::CheckFailed => DeliverableReason::CheckFailed,
+            Self::Waiting | Self::RemovalDelay => DeliverableReason::Waiting,
+            Self::NotAccepted => DeliverableReason::NotAccepted,
+            Self::Leaving => return None,
+        })
+    }
+
+    /// Returns what a workload with this hold needs, or `None` if the Target has no such workload, or is removing it.
+    pub fn need(self) -> Option<Need> {
+        self.on_release().filter(|it| *it != DeliverableReason::NotAccepted).map(|it| it.meaning().need)
+    }
+
     /// Returns whether `confirm-removal` ends the wait.
     pub fn awaits_confirmation(self) -> bool {
-        matches!(
-            self,
-            Self::TooManyUninstalls | Self::UnbindingNotSeen | Self::MaybeBound | Self::KeepNotApplied
-        )
+        self.need() == Some(Need::Confirmation)
     }
 }

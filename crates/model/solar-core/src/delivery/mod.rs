@@ -9,6 +9,7 @@
 pub mod cause;
 mod content;
 pub mod hold_reason;
+pub mod reasons;
 mod state;
 
 pub use content::Content;

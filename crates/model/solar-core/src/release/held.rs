@@ -2,31 +2,16 @@
 
 use std::cell::LazyCell;
 
-use solar_api::conditions::deliverable::{HELD, NOT_ACCEPTED, REMOVAL_UNCONFIRMED, TYPE, WAITING};
 use solar_api::conditions::{accepted, target_resolved};
 
 use crate::delivery::hold_reason::HoldReason;
+use crate::delivery::reasons::DeliverableReason;
 use crate::naming::object::ObjectName;
 use crate::release_binding::CachedReleaseBinding;
 use crate::reporting::condition::{self, Wanted};
 use crate::store::cache::Cache;
 use crate::store::table::{CachedObject as _, IndexKey};
 use crate::targets::message_of;
-
-/// Returns the reason of the condition for a Release that a Target holds, if that keeps it from being ready.
-fn reason_for(hold: HoldReason) -> Option<&'static str> {
-    match hold {
-        HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored => Some(HELD),
-        HoldReason::TooManyUninstalls
-        | HoldReason::UnbindingNotSeen
-        | HoldReason::KeepNotApplied
-        | HoldReason::MaybeBound => Some(REMOVAL_UNCONFIRMED),
-        HoldReason::AwaitingCheck | HoldReason::CheckFailed => Some(hold.as_str()),
-        HoldReason::Waiting | HoldReason::RemovalDelay => Some(WAITING),
-        HoldReason::NotAccepted => Some(NOT_ACCEPTED),
-        HoldReason::Leaving => None,
-    }
-}
 
 /// Returns whether a Target that refuses a Release for this `reason` keeps it from being ready. A selector or a grant may be
 /// meant to leave out some Targets. Two Releases with one name and priority share the fleet by accident.
@@ -51,7 +36,7 @@ pub(super) fn condition(cache: &Cache, release: &ObjectName) -> Option<Wanted> {
     let bindings = || cache.release_bindings.by(&IndexKey::Release(release.clone()));
     let is_accepted_anywhere = LazyCell::new(|| bindings().any(|binding| !binding.is_refused()));
     let of_targets = HoldReason::ALL.into_iter().find_map(|hold| {
-        let reason = reason_for(hold)?;
+        let reason = hold.on_release()?;
         let mut targets = cache.targets.by(&IndexKey::holds(hold, release)).filter(|target| {
             hold != HoldReason::NotAccepted
                 || is_mistake(refusal(cache, release, &target.meta.name).as_deref(), *is_accepted_anywhere)
@@ -59,20 +44,17 @@ pub(super) fn condition(cache: &Cache, release: &ObjectName) -> Option<Wanted> {
         let first = targets.next()?;
         let item = first.status.get().held.into_iter().find(|it| it.release == release.to_string())?;
         let others = if targets.next().is_some() { " and others" } else { "" };
-        Some(Wanted::no(
-            TYPE,
-            reason,
-            format!("On Target {}{others}: {}", first.meta.name, message_of(&item)),
-        ))
+        Some(reason.condition(format!("On Target {}{others}: {}", first.meta.name, message_of(&item))))
     });
     of_targets.or_else(|| {
         let first = bindings().next().filter(|_| bindings().all(|binding| lacks_grant(binding)))?;
         let why = condition::find(&first.conditions(), target_resolved::TYPE)?.message.clone();
-        Some(Wanted::no(
-            TYPE,
-            NOT_ACCEPTED,
-            format!("No Target accepts the Release. ReleaseBinding {}: {why}", first.meta.name),
-        ))
+        Some(
+            DeliverableReason::NotAccepted.condition(format!(
+                "No Target accepts the Release. ReleaseBinding {}: {why}",
+                first.meta.name
+            )),
+        )
     })
 }
 
@@ -94,6 +76,8 @@ pub(crate) fn follows(cache: &Cache, binding: &CachedReleaseBinding) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use solar_api::conditions::deliverable::{HELD, NOT_ACCEPTED, REMOVAL_UNCONFIRMED, WAITING};
+
     use super::*;
 
     #[test]
@@ -107,7 +91,7 @@ mod tests {
             (HoldReason::NotAccepted, Some(NOT_ACCEPTED)),
             (HoldReason::Leaving, None),
         ] {
-            assert_eq!(reason_for(hold), expected, "{hold:?}");
+            assert_eq!(hold.on_release().map(DeliverableReason::as_str), expected, "{hold:?}");
         }
     }
 

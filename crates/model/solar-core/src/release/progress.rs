@@ -4,15 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use solar_api::conditions::rolled_out::{
-    BUDGET_EXCEEDED, CHECK_FAILED, INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE, WITHDRAWN,
-};
+use solar_api::conditions::rolled_out::{BUDGET_EXCEEDED, CHECK_FAILED, TYPE, WITHDRAWN};
 use solar_api::{RolloutPhase, RolloutStatus};
 
 use super::plan::{Memory, Situation, TargetActors};
 use super::requested::name_owner;
 use super::{CachedRelease, Resolved};
 use crate::component_version::CachedComponentVersion;
+use crate::delivery::reasons::RolloutReason;
 use crate::discovery::Range;
 use crate::profile;
 use crate::reporting::condition::{self, Wanted};
@@ -55,16 +54,16 @@ pub enum Halt {
 impl Halt {
     fn condition(&self) -> Wanted {
         match self {
-            Self::Storing(id) => Wanted::no(TYPE, PROGRESSING, format!("Revision {id} is being stored")),
-            Self::Waits(message) => Wanted::no(TYPE, PROGRESSING, message),
-            Self::Invalid(message) | Self::NoCommonRevision(message) => Wanted::no(TYPE, INVALID, message),
-            Self::Refused(error) => Wanted::no(
-                TYPE,
-                REVISION_NOT_STORED,
-                format!(
-                    "The revision cannot be stored; check the CRD and the role for ReleaseRevisions: {error}"
-                ),
-            ),
+            Self::Storing(id) => {
+                RolloutReason::Progressing.condition(format!("Revision {id} is being stored"))
+            }
+            Self::Waits(message) => RolloutReason::Progressing.condition(message),
+            Self::Invalid(message) | Self::NoCommonRevision(message) => {
+                RolloutReason::Invalid.condition(message)
+            }
+            Self::Refused(error) => RolloutReason::RevisionNotStored.condition(format!(
+                "The revision cannot be stored; check the CRD and the role for ReleaseRevisions: {error}"
+            )),
         }
     }
 }

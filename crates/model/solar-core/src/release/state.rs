@@ -1,8 +1,9 @@
 //! The state of a Release in one word, for metrics and alerts that name it.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_api::conditions::{STALLED, deliverable, installed, rolled_out, summary};
+use solar_api::conditions::{installed, summary};
 
+use crate::delivery::reasons::{DeliverableReason, Need, RolloutReason};
 use crate::reporting::condition;
 
 /// What a Release needs from its team.
@@ -27,20 +28,20 @@ pub enum ReleaseState {
 impl ReleaseState {
     /// Returns the state of a Release with these conditions.
     pub fn of(conditions: &[Condition]) -> Self {
-        let [rollout, hold, installation] = [rolled_out::TYPE, deliverable::TYPE, installed::TYPE]
-            .map(|type_| condition::find(conditions, type_).map_or("", |it| &*it.reason));
-        match (rollout, hold) {
-            (rolled_out::WITHDRAWN, _) => Self::Withdrawn,
-            (_, deliverable::HELD | deliverable::NOT_ACCEPTED) => Self::Held,
-            (rolled_out::REVISION_NOT_STORED, _) => Self::Stalled,
-            _ if STALLED.contains(&hold) || condition::is_true(conditions, summary::STALLED) => Self::Stalled,
-            (rolled_out::AWAITING_APPROVAL | rolled_out::AWAITING_CHECK | rolled_out::PAUSED, _)
-            | (_, deliverable::AWAITING_CHECK | deliverable::REMOVAL_UNCONFIRMED) => Self::WaitsForPerson,
+        let rollout = RolloutReason::among(conditions).map(|it| it.meaning().need);
+        let hold = DeliverableReason::among(conditions).map(|it| it.meaning().need);
+        let installation = condition::find(conditions, installed::TYPE).map_or("", |it| &*it.reason);
+        match rollout.max(hold).unwrap_or(Need::Nothing) {
+            Need::Revert => Self::Withdrawn,
+            Need::Acceptance => Self::Held,
+            Need::Correction => Self::Stalled,
+            _ if condition::is_true(conditions, summary::STALLED) => Self::Stalled,
+            Need::Person | Need::Confirmation => Self::WaitsForPerson,
             _ if installation == installed::FAILED => Self::Failing,
             _ if condition::is_true(conditions, summary::READY) && installation != installed::INSTALLING => {
                 Self::Ready
             }
-            _ => Self::Progressing,
+            Need::Nothing | Need::Patience | Need::Window => Self::Progressing,
         }
     }
 

@@ -11,6 +11,7 @@ use solar_api::conditions::{
     discovered, following, oci_cleanup, ready, release_resolved, render_task, summary,
 };
 
+use crate::delivery::reasons::RolloutReason;
 use crate::reporting::condition::{self, Status, Wanted};
 
 /// The message of `Ready` if it follows from the other conditions.
@@ -70,7 +71,10 @@ impl Summary {
     }
 
     fn is_stalled(self, reason: &str) -> bool {
-        STALLED.contains(&reason) || self.is_final && FAILED.contains(&reason)
+        RolloutReason::named(reason).map_or_else(
+            || STALLED.contains(&reason) || self.is_final && FAILED.contains(&reason),
+            |it| it.meaning().sets_stalled,
+        )
     }
 }
 

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::conditions::STALLED;
-use solar_api::conditions::rolled_out::{AWAITING_APPROVAL, COMPLETE, PAUSED, PROGRESSING, TYPE, WITHDRAWN};
+use solar_api::conditions::rolled_out::{PAUSED, PROGRESSING, WITHDRAWN};
 use solar_api::{CheckReference, RolloutPhase, RolloutStatus, StagePhase, StageRecord, Stall};
 
 use super::begin::{complete, fallbacks, was_stable, withdrawal};
@@ -19,6 +18,7 @@ use super::roster::Roster;
 use super::stages::{OTHERS, Stages};
 use super::tally::listed;
 use crate::delivery::State;
+use crate::delivery::reasons::{Need, RolloutReason};
 use crate::naming::object::ObjectName;
 use crate::reporting::condition::Wanted;
 use crate::rollout_check::Open;
@@ -139,8 +139,8 @@ impl Run<'_> {
         self.state.batch_time.get_or_insert(Time(self.now)).0
     }
 
-    pub(super) fn waits<T>(&self, reason: &'static str, what: &str) -> Flow<T> {
-        Err(Wanted::no(TYPE, reason, format!("Revision {} {what}", self.state.revision)))
+    pub(super) fn waits<T>(&self, reason: RolloutReason, what: &str) -> Flow<T> {
+        Err(reason.condition(format!("Revision {} {what}", self.state.revision)))
     }
 
     fn decide(&mut self) -> Wanted {
@@ -163,11 +163,11 @@ impl Run<'_> {
                 self.state.fallbacks = fallbacks(&self.state, unchanged.map(|it| it.0));
             }
             complete(&mut self.state, self.members.iter().all(|it| it.all.is_empty()), self.now);
-            return Wanted::yes(
-                TYPE,
-                COMPLETE,
-                format!("Revision {} is the stable one{}", self.state.revision, self.latecomers()),
-            );
+            return RolloutReason::Complete.condition(format!(
+                "Revision {} is the stable one{}",
+                self.state.revision,
+                self.latecomers()
+            ));
         };
         self.count();
         let is_known = |name: &ObjectName| {
@@ -238,10 +238,13 @@ impl Run<'_> {
             "run `rollout resume` to try it again"
         };
         if let Some(origin) = &withdrawal.origin {
-            return self.waits(WITHDRAWN, &format!("{}: change the chart, or {retry}", held_for(origin)));
+            return self.waits(
+                RolloutReason::Withdrawn,
+                &format!("{}: change the chart, or {retry}", held_for(origin)),
+            );
         }
         let Some(cause) = &withdrawal.cause else {
-            return self.waits(PAUSED, &format!("{APPLIED_AGAIN}: {retry}"));
+            return self.waits(RolloutReason::Paused, &format!("{APPLIED_AGAIN}: {retry}"));
         };
         let to = withdrawal.to.as_ref().unwrap_or(&self.state.stable);
         let effect = if to.is_empty() {
@@ -254,12 +257,15 @@ impl Run<'_> {
             )
         };
         let what = format!("is withdrawn, and {effect}: change the Release, or {retry}. {cause}");
-        self.waits(WITHDRAWN, &what)
+        self.waits(RolloutReason::Withdrawn, &what)
     }
 
     fn unless_paused(&self) -> Flow {
         if self.stages.is_paused {
-            return self.waits(PAUSED, "is paused: run `rollout resume`, or unset spec.rollout.paused");
+            return self.waits(
+                RolloutReason::Paused,
+                "is paused: run `rollout resume`, or unset spec.rollout.paused",
+            );
         }
         Ok(())
     }
@@ -279,7 +285,7 @@ impl Run<'_> {
             return Ok(());
         }
         self.waits(
-            PROGRESSING,
+            RolloutReason::Progressing,
             &format!("goes to all Targets at once, and waits for {}", self.awaited(&pending)),
         )
     }
@@ -307,7 +313,7 @@ impl Run<'_> {
         let restored = self.state.restore_time.clone();
         if let Some(end) = restored.and_then(|time| self.until(time.0, AFTER_RESTORE)) {
             return self.waits(
-                PROGRESSING,
+                RolloutReason::Progressing,
                 &format!(
                     "was restored, and waits until {end} for its Targets; `rollout undo` works meanwhile"
                 ),
@@ -337,7 +343,7 @@ impl Run<'_> {
             let has_passed = current.is_some_and(|at| self.records[at].phase == StagePhase::Passed);
             return awaited.filter(|_| has_passed).map_or(Ok(()), |at| self.check_approval(at)).and(flow);
         }
-        if reason.is_some_and(|reason| STALLED.contains(&reason)) {
+        if reason.and_then(Need::of).is_some_and(Need::is_stuck) {
             return flow;
         }
         // Targets that have joined a stage after it had passed get their batches while no other stage has any.
@@ -354,7 +360,7 @@ impl Run<'_> {
         for members in self.members {
             self.batch.extend(members.waiting.difference(&members.open));
         }
-        self.waits(PROGRESSING, "goes to all Targets at once, and has not reached any yet")
+        self.waits(RolloutReason::Progressing, "goes to all Targets at once, and has not reached any yet")
     }
 
     /// Keeps a first installation from passing its stages before they have their Targets.
@@ -364,8 +370,10 @@ impl Run<'_> {
         }
         let total: usize = self.members.iter().map(|members| members.all.len()).sum();
         if total == 0 {
-            return self
-                .waits(PROGRESSING, "is the first one, and waits for a Target that accepts the Release");
+            return self.waits(
+                RolloutReason::Progressing,
+                "is the first one, and waits for a Target that accepts the Release",
+            );
         }
         let counted = self.state.stages.iter().map(|stage| usize::try_from(stage.total).unwrap_or_default());
         if total > counted.sum() {
@@ -373,7 +381,10 @@ impl Run<'_> {
         }
         let since = self.batch_time();
         match self.until(since, FOR_BINDINGS) {
-            Some(_) => self.waits(PROGRESSING, "is the first one, and waits a moment for further Targets"),
+            Some(_) => self.waits(
+                RolloutReason::Progressing,
+                "is the first one, and waits a moment for further Targets",
+            ),
             None => Ok(()),
         }
     }
@@ -438,7 +449,7 @@ impl Run<'_> {
                 "waits for the approval of stage {}: run `rollout approve`, or add it to spec.rollout.approvals",
                 stage.name
             );
-            return self.waits(AWAITING_APPROVAL, &what);
+            return self.waits(RolloutReason::AwaitingApproval, &what);
         }
         Ok(())
     }

@@ -4,11 +4,11 @@ use std::fmt::Write as _;
 
 use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::conditions::rolled_out::{OUTSIDE_WINDOW, PROGRESSING};
 
 use super::advance::{Flow, Run};
 use super::members::Position;
 use super::pick::{is_up_to, position};
+use crate::delivery::reasons::RolloutReason;
 use crate::naming::object::ObjectName;
 
 /// How often to look for the end of a removal. A Target without a binding does not tell the Release.
@@ -39,13 +39,13 @@ impl<'a> Run<'a> {
                 "starts the next batch of stage {} at {end}, unless you shorten batchInterval",
                 stage.name
             );
-            return self.waits(PROGRESSING, &what);
+            return self.waits(RolloutReason::Progressing, &what);
         }
         if let Some(opens) = stage.window.as_ref().and_then(|window| window.opens(self.now)) {
             self.until(opens, SignedDuration::ZERO);
             let what =
                 format!("waits for the window of stage {} until {opens}, unless you change it", stage.name);
-            return self.waits(OUTSIDE_WINDOW, &what);
+            return self.waits(RolloutReason::OutsideWindow, &what);
         }
         Ok(())
     }
@@ -63,7 +63,7 @@ impl<'a> Run<'a> {
                     self.until(self.now, DURING_REMOVAL);
                     let _ = write!(what, ". {name} has lost its ReleaseBinding, and still has the Release");
                 }
-                return self.waits(PROGRESSING, &what);
+                return self.waits(RolloutReason::Progressing, &what);
             }
             let is_trial_served = self.first_in_queue(at).is_empty();
             if is_trial_served {

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use solar_api::RolloutPhase;
-use solar_api::conditions::rolled_out::AWAITING_CHECK;
 
 use super::advance::{Flow, Run};
 use super::members::Members;
 use super::stages::Stages;
+use crate::delivery::reasons::RolloutReason;
 use crate::naming::object::ObjectName;
 use crate::rollout_check::{Open, reference, scope};
 use crate::store::cache::Cache;
@@ -45,6 +45,6 @@ impl<'a> Run<'a> {
     /// Waits until all checks of the stage at `at` have passed.
     pub(super) fn await_checks(&self, at: usize) -> Flow {
         let open = self.checks.get(at).and_then(|open| open.first());
-        open.map_or(Ok(()), |open| self.waits(AWAITING_CHECK, &open.to_string()))
+        open.map_or(Ok(()), |open| self.waits(RolloutReason::AwaitingCheck, &open.to_string()))
     }
 }

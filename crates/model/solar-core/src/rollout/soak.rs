@@ -2,13 +2,13 @@
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::conditions::rolled_out::SOAKING;
 use solar_api::{Gate, StagePhase};
 
 use super::advance::{Flow, Run};
 use super::members::Position;
 use super::pick::position;
 use super::tally::Tally;
+use crate::delivery::reasons::RolloutReason;
 use crate::naming::object::ObjectName;
 use crate::target_report::Restarts;
 
@@ -72,7 +72,7 @@ impl<'a> Run<'a> {
             let mut what =
                 format!("{trial}soaks in stage {} until {end}, unless you shorten {whose} soak", stage.name);
             what.extend(self.last_crash(at).map(|(name, it)| format!(". On {name}, {}", it.describe())));
-            return self.waits(SOAKING, &what);
+            return self.waits(RolloutReason::Soaking, &what);
         }
         Ok((stage.gate == Gate::Installed)
             .then(|| self.state.report_request_time.get_or_insert(Time(self.now)).0))
@@ -113,6 +113,6 @@ impl<'a> Run<'a> {
             "has soaked in stage {}, and waits for a report from {first}{others} that is not older than {asked}",
             stage.name
         );
-        self.waits(SOAKING, &what)
+        self.waits(RolloutReason::Soaking, &what)
     }
 }

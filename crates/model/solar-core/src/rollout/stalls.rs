@@ -2,7 +2,6 @@
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::conditions::rolled_out::{BUDGET_EXCEEDED, CHECK_FAILED, TOO_FEW_TARGETS};
 use solar_api::{RolloutPhase, Stall};
 
 use super::advance::{Flow, Run};
@@ -13,6 +12,7 @@ use super::records;
 use super::stages::{OTHERS, target_name};
 use super::tally::{MAX_NAMED, Tally, listed};
 use crate::delivery::State;
+use crate::delivery::reasons::RolloutReason;
 use crate::naming::object::ObjectName;
 
 impl<'a> Run<'a> {
@@ -35,7 +35,10 @@ impl<'a> Run<'a> {
         if let Some(current) = position(self.stages, &self.state) {
             self.reopen(current);
         }
-        self.waits(BUDGET_EXCEEDED, &format!("has stopped in stage {}, because {why}", self.stages.name(at)))
+        self.waits(
+            RolloutReason::BudgetExceeded,
+            &format!("has stopped in stage {}, because {why}", self.stages.name(at)),
+        )
     }
 
     /// Stalls if the failures of any stage exceed its budget. Withdraws the revision once its own failures have done so for
@@ -77,7 +80,7 @@ impl<'a> Run<'a> {
             self.state.stall_time = Some(Time(since));
             let end = self.undo_in_time(since, Some(format!("It {check}")));
             let remedy = "Correct the Release, record another result, or run `rollout undo`";
-            return self.waits(CHECK_FAILED, &format!("{check}. {remedy}{end}"));
+            return self.waits(RolloutReason::CheckFailed, &format!("{check}. {remedy}{end}"));
         }
         let stalled = self.now.duration_since(since).as_secs();
         let total = before.as_secs().saturating_add(stalled);
@@ -171,7 +174,7 @@ impl<'a> Run<'a> {
             return Ok(());
         };
         self.note_stall(at, Stall::MISSING, lost.iter().filter(|_| is_lost));
-        self.waits(TOO_FEW_TARGETS, &format!("has stopped in stage {}, which {why}", stage.name))
+        self.waits(RolloutReason::TooFewTargets, &format!("has stopped in stage {}, which {why}", stage.name))
     }
 
     /// Returns the tally of a stage whose silent Targets are within its budget.

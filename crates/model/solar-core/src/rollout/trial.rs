@@ -2,7 +2,6 @@
 //!
 //! The record of the stage names these first Targets until the next batch starts. No budget excuses them.
 
-use solar_api::conditions::rolled_out::PROGRESSING;
 use solar_api::{FirstTarget, Gate, Stall};
 
 use super::advance::{Flow, Run};
@@ -12,6 +11,7 @@ use super::records;
 use super::stages::target_name;
 use super::tally::{Tally, listed};
 use super::untried::{Fitness, Untried};
+use crate::delivery::reasons::RolloutReason;
 use crate::naming::object::ObjectName;
 
 const REMEDY: &str = "bring it back, or run `rollout undo`. After `rollout skip`, another Target goes first";
@@ -132,7 +132,7 @@ impl<'a> Run<'a> {
         if let Some((name, _)) =
             unfinished.find(|(name, it)| **it == Position::Unheard && !self.skipped.contains(name))
         {
-            return self.waits(PROGRESSING, &format!("waits for {name}"));
+            return self.waits(RolloutReason::Progressing, &format!("waits for {name}"));
         }
         let queue = self.queue(at).filter(|name| !self.skipped.contains(name));
         let candidates = queue

@@ -80,19 +80,11 @@ impl Severity {
 
     /// Returns the severity of a hold. There is none if the Release gives way, runs elsewhere, or has been removed.
     pub(crate) fn of_hold(reason: HoldReason) -> Option<Self> {
-        match reason {
-            HoldReason::RemovalDelay => Some(Self::Loss),
-            HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored | HoldReason::CheckFailed => {
-                Some(Self::Stuck)
-            }
-            HoldReason::TooManyUninstalls
-            | HoldReason::UnbindingNotSeen
-            | HoldReason::MaybeBound
-            | HoldReason::KeepNotApplied
-            | HoldReason::AwaitingCheck
-            | HoldReason::Waiting => Some(Self::Waiting),
-            HoldReason::NotAccepted | HoldReason::Leaving => None,
-        }
+        Some(match reason.need()? {
+            _ if reason == HoldReason::RemovalDelay => Self::Loss,
+            need if need.is_stuck() => Self::Stuck,
+            _ => Self::Waiting,
+        })
     }
 
     /// Returns each Release with all its severities, for its alerts.

@@ -46,8 +46,7 @@ pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) 
     for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {
         let release = &binding.release;
         let held = status.held.iter().find(|it| it.release == release.to_string());
-        let held =
-            held.filter(|it| !matches!(HoldReason::of(it), HoldReason::NotAccepted | HoldReason::Leaving));
+        let held = held.filter(|it| HoldReason::of(it).need().is_some());
         let delivery = Delivery {
             release: release.clone(),
             content: None,

@@ -6,6 +6,7 @@ use solar_api::conditions::{bootstrap_ready, installed, ready};
 
 use super::{conditions, vanished};
 use crate::delivery::hold_reason::HoldReason;
+use crate::delivery::reasons::Need;
 use crate::reporting::condition::{self, Status, Wanted};
 use crate::reporting::summary::Summary;
 use crate::targets::base::cached::CachedTarget;
@@ -138,10 +139,9 @@ pub(crate) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus 
     let mut status = view.target.status.get();
     // The workloads that it will lose count against their limits on other Targets, and a fault stays a fault.
     status.held = held::to_status(&next.holds, &status.held);
-    status.held.retain(|held| {
-        held.identity.is_some()
-            || matches!(HoldReason::of(held), HoldReason::Faulty | HoldReason::Stopped | HoldReason::Restored)
-    });
+    status
+        .held
+        .retain(|held| held.identity.is_some() || HoldReason::of(held).need() == Some(Need::Acceptance));
     let reason =
         view.target.suspend_reason.as_ref().map(|it| format!(". The reason given: {it}")).unwrap_or_default();
     let message = format!(
