@@ -15,41 +15,56 @@ spec:
   scope: Namespaced
   versions:
   - additionalPrinterColumns:
+    - jsonPath: .status.summary.state
+      name: State
+      type: string
+    - jsonPath: .status.summary.progress
+      name: Current
+      type: string
+    - jsonPath: .status.summary.reason
+      name: Reason
+      type: string
+    - jsonPath: .status.chart.version
+      name: Chart
+      type: string
     - jsonPath: .spec.componentVersionRef.name
       name: ComponentVersion
       type: string
     - jsonPath: .status.conditions[?(@.type=="ComponentVersionResolved")].status
       name: Resolved
+      priority: 1
       type: string
-    - jsonPath: .status.targets.installed
-      name: Installed
+    - jsonPath: .status.summary.workloads.updating
+      name: Updating
+      priority: 1
       type: integer
-    - jsonPath: .status.targets.installing
-      name: Installing
+    - jsonPath: .status.summary.workloads.behind
+      name: Behind
+      priority: 1
       type: integer
-    - jsonPath: .status.targets.failed
+    - jsonPath: .status.summary.workloads.failed
       name: Failed
+      priority: 1
       type: integer
-    - jsonPath: .status.targets.unknown
-      name: Unknown
+    - jsonPath: .status.summary.workloads.silent
+      name: Silent
+      priority: 1
       type: integer
     - jsonPath: .status.conditions[?(@.type=="RolledOut")].reason
       name: Rollout
+      priority: 1
       type: string
     - jsonPath: .status.rollout.stage
       name: Stage
+      priority: 1
       type: string
     - jsonPath: .status.rollout.progress
       name: Progress
-      type: string
-    - jsonPath: .status.chart.version
-      name: Chart
+      priority: 1
       type: string
     - jsonPath: .status.conditions[?(@.type=="Ready")].status
       name: Ready
-      type: string
-    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
-      name: Reason
+      priority: 1
       type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
@@ -1751,6 +1766,75 @@ spec:
                 - revision
                 - stable
                 type: object
+              summary:
+                description: >-
+                  The state of its workloads, and what its change waits for, as kubectl and
+                  `status` show them.
+                nullable: true
+                properties:
+                  progress:
+                    description: How many of its workloads are current, such as `2/3`.
+                    nullable: true
+                    type: string
+                  reason:
+                    description: >-
+                      The reason of `Ready`, unless the Release is ready. A ready Release whose
+                      rollouts are paused has `Paused`.
+                    nullable: true
+                    type: string
+                  state:
+                    description: "The state of its worst workload: `Failed`, `Silent`, `Updating`, `Behind`, `NotConfirmed` or `Current`."
+                    nullable: true
+                    type: string
+                  workloads:
+                    description: Its workloads by their state. Absent if none of its Targets has a report.
+                    nullable: true
+                    properties:
+                      behind:
+                        description: They run something else, and nothing is under way.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: -2147483648.0
+                        type: integer
+                      current:
+                        description: They run that, and are healthy.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: -2147483648.0
+                        type: integer
+                      failed:
+                        description: What they run, or are installing, is broken.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: -2147483648.0
+                        type: integer
+                      notConfirmed:
+                        description: Their clusters have never reported.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: -2147483648.0
+                        type: integer
+                      silent:
+                        description: Their clusters have stopped reporting.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: -2147483648.0
+                        type: integer
+                      updating:
+                        description: They have been given that, and are not there yet.
+                        format: int32
+                        maximum: 2147483647.0
+                        minimum: -2147483648.0
+                        type: integer
+                    required:
+                    - behind
+                    - current
+                    - failed
+                    - notConfirmed
+                    - silent
+                    - updating
+                    type: object
+                type: object
               suspended:
                 description: >-
                   The first 20 suspended Targets. They get no change, not even an undo. Without
@@ -1791,7 +1875,9 @@ spec:
                     minimum: -2147483648.0
                     type: integer
                   installing:
-                    description: Targets that are behind.
+                    description: >-
+                      Targets that report, and do not run it yet. `summary` tells those that are
+                      updating from those that are behind.
                     format: int32
                     maximum: 2147483647.0
                     minimum: -2147483648.0

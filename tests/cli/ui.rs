@@ -133,13 +133,13 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
             "/?group=label:sales",
             &["sales=fleet 4 4 ready", "without this label 4 1 ready 1 silent 2 failed"][..],
         ),
-        ("releases", "/releases", &["fleet/sales 6.7.1 1 installed 4 not yet AwaitingApproval"]),
+        ("releases", "/releases", &["fleet/sales 6.7.1 1 current 4 behind AwaitingApproval"]),
         (
             "release",
             "/releases/fleet/sales",
             &[
                 "6.7.0 Behind 4",
-                "6.7.1 Installed 1 fleet/sales-0",
+                "6.7.1 Current 1 fleet/sales-0",
                 "New fleet/podinfo-6.7.1",
                 "Stable fleet/podinfo-6.7.0",
             ],

@@ -403,7 +403,8 @@ fn a_workload_is_unhealthy_or_its_health_is_not_reported() {
         };
         let (grid, crash) = (page("/").await, "simulated: every workload crashes");
         assert!(
-            grid.contains("</b> <span class=\"\">Unhealthy<") && grid.contains("health is not reported"),
+            grid.contains("</b> <span class=\"\">Failed: Unhealthy<")
+                && grid.contains("health is not reported"),
             "{grid}"
         );
         assert!(page("/releases/fleet/web-next").await.contains(crash));
@@ -691,7 +692,7 @@ fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
                 sim.running.app.clock.wall(),
             )
             .await;
-            assert!(page.contains(">1 installed<") && page.contains(">1 not yet<"), "{namespace:?}: {page}");
+            assert!(page.contains(">1 current<") && page.contains(">1 behind<"), "{namespace:?}: {page}");
         }
         let page = || async {
             let source = std::sync::Arc::new(Source::new(sim.client.clone(), Some("fleet")));
@@ -699,13 +700,13 @@ fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
             let (path, now) = ("/releases/fleet/web-stable".parse().unwrap(), sim.running.app.clock.wall());
             solar_page::document(&source, "", &path, now).await.1
         };
-        assert!(page().await.contains(">2 installed<"), "{}", page().await);
+        assert!(page().await.contains(">2 current<"), "{}", page().await);
         // The Targets stay ready, because they cannot write their status.
         sim.server.add_fault(refuse("no role allows it").resource("targets").subresource("status"));
         sim.patch("releases", "fleet", "web-stable", json!({ "spec": { "values": { "replicaCount": 9 } } }))
             .await;
         tokio::time::sleep(Duration::from_secs(30)).await;
-        assert!(page().await.contains(">2 not yet<"), "{}", page().await);
+        assert!(page().await.contains(">2 updating<"), "{}", page().await);
         sim.shut_down().await;
     });
 }

@@ -1,7 +1,8 @@
 //! The gates, the counts, the conditions of the Targets and the deliveries behind the page must agree.
 
 use serde_json::json;
-use solar_core::delivery::{Contact, State};
+use solar_api::WorkloadCounts;
+use solar_core::delivery::{Contact, State, WorkloadState};
 use solar_core::targets::deliveries;
 use test_support::Simulation;
 
@@ -14,7 +15,7 @@ pub fn check(sim: &Simulation) -> PromisesKept {
     let app = &sim.running.app;
     let (cache, wanted) = (app.cache.read(), status["rollout"]["revision"].as_str());
     let mut counts = json!({ "installed": 0, "installing": 0, "failed": 0, "unknown": 0 });
-    let mut pushed = 0;
+    let (mut pushed, mut workloads) = (0, WorkloadCounts::default());
     for target in cache.targets.iter().filter(|target| &*target.meta.name.name != COPY) {
         let name = &target.meta.name.name;
         // A backup can bring back a Target that was being deleted.
@@ -29,6 +30,9 @@ pub fn check(sim: &Simulation) -> PromisesKept {
         };
         let count = &mut counts[format!("{:?}", delivery.count(wanted)).to_lowercase()];
         *count = json!(count.as_u64().unwrap() + 1);
+        if let Some(state) = WorkloadState::of(delivery, wanted, true) {
+            *state.in_counts(&mut workloads) += 1;
+        }
         pushed += u64::from(delivery.is_pushed && delivery.content.as_deref() == wanted);
         let shown = sim.condition("Target", "fleet", name, "Installed").unwrap_or_default().1;
         let expected: &[&str] = match (&delivery.state, delivery.contact) {
@@ -53,6 +57,9 @@ pub fn check(sim: &Simulation) -> PromisesKept {
     }
     if status["targets"] != counts && !(status["targets"].is_null() && cache.reports.is_empty()) {
         return Err(format!("the Release counts {}, but its deliveries are {counts}", status["targets"]));
+    }
+    if !status["targets"].is_null() && status["summary"]["workloads"] != json!(workloads) {
+        return Err(format!("the summary is {}, but the workloads are {workloads:?}", status["summary"]));
     }
     gates_agree(sim, &status["rollout"], counts["installed"].as_u64().unwrap(), pushed)
 }

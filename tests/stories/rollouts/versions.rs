@@ -371,7 +371,17 @@ async fn shown_commits(sim: &Simulation) -> String {
     };
     let printed = status::show(&args, &sim.client, "", clock).await.unwrap();
     let row = printed.lines().find_map(|it| it.strip_prefix("fleet/web ")).expect(&printed);
-    grid.into_iter().chain(row.split_whitespace()).collect::<Vec<_>>().join(" ")
+    grid.into_iter().chain(row.split_whitespace().skip(1)).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns what `status NAME` prints, or its error, with single spaces between the words.
+async fn status_of(sim: &Simulation, name: &str) -> String {
+    let Command::Status(args) = Cli::parse_from(["solar-controller", "status", name]).command else {
+        unreachable!()
+    };
+    let printed =
+        status::show(&args, &sim.client, "", &sim.running.app.clock).await.unwrap_or_else(|why| why);
+    printed.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 #[test]
@@ -382,17 +392,40 @@ fn the_grid_and_status_never_show_a_commit_as_installed_before_it_is() {
         spec["rollout"]["undoAfter"] = Value::Null;
         edit(&sim, spec).await;
         commit(&sim, '9', 9).await;
-        assert_eq!(shown_commits(&sim).await, "9 5 9 9999999 1/2");
+        assert_eq!(shown_commits(&sim).await, "9 5 9 (9999999) 1 current, 1 behind AwaitingApproval");
+        let shown = status_of(&sim, "fleet/web").await;
+        let (behind, current) = (
+            format!("fleet/{} Behind 1.0.0 (5555555)", TARGETS[1]),
+            format!("fleet/{} Current 1.0.0 (9999999)", TARGETS[0]),
+        );
+        assert!(
+            shown.starts_with(
+                "Release fleet/web wants 1.0.0 (9999999): 1 current, 1 behind AwaitingApproval: "
+            ),
+            "{shown}"
+        );
+        assert!(shown.ends_with(&format!("TARGET STATE RUNS {behind} {current}")), "{shown}");
+        let shown = status_of(&sim, TARGETS[1]).await;
+        assert!(
+            shown.contains("fleet/web Behind 1.0.0 (5555555) 1.0.0 (9999999) AwaitingApproval: "),
+            "{shown}"
+        );
+        assert!(status_of(&sim, "fleet/wbe").await.contains("There are release/fleet/web, target/fleet/"));
+        let summary = release(&sim)["status"]["summary"].take();
+        assert_eq!(
+            [&summary["state"], &summary["progress"], &summary["reason"]],
+            ["Behind", "1/2", "AwaitingApproval"]
+        );
         command(&sim, &["undo"]).await.unwrap();
-        assert_eq!(shown_commits(&sim).await, "5 5 5 5555555 2/2");
+        assert_eq!(shown_commits(&sim).await, "5 5 5 (5555555) 2 current");
 
         edit(&sim, json!({ "rollout": null })).await;
         commit(&sim, '1', 1).await;
-        assert_eq!(shown_commits(&sim).await, "1 1 1 1111111 2/2");
+        assert_eq!(shown_commits(&sim).await, "1 1 1 (1111111) 2 current");
         label(&sim, TARGETS[0], SIMULATE_LABEL, "failing").await;
         label(&sim, TARGETS[1], SIMULATE_LABEL, "silent").await;
         commit(&sim, '5', 6).await;
-        assert_eq!(shown_commits(&sim).await, "5 5555555 0/2");
+        assert_eq!(shown_commits(&sim).await, "5 (5555555) 1 updating, 1 failed");
     });
 }
 

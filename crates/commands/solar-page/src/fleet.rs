@@ -10,13 +10,13 @@ use solar_core::reporting::wording::{counted, grouped};
 use solar_core::rollout::target_name;
 use solar_core::store::table::IndexKey;
 use solar_explain::fleet::{Counts, HELD, State};
+use solar_explain::grid::Grid;
 use solar_explain::phase::Phase;
 use solar_explain::releases::{self, Elsewhere};
 use solar_explain::triage::{self, FleetFinding, Severity};
 use solar_explain::{Object, Snapshot};
 
 use super::filter::Filter;
-use super::grid::Grid;
 use super::memo::Memo;
 use super::parts::{self, Page, badge, field, link, slug, text};
 use super::{findings, release};
@@ -317,7 +317,7 @@ fn table(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, rows: &[Row<'_>]
             tbody { @for (name, state, cells) in &rows {
                 tr {
                     th scope="row" { (link("targets", name)) }
-                    td { (parts::state(state)) }
+                    td { (parts::state(state, cells)) }
                     @for release in &columns {
                         td { @if let Some(cell) = cells.get(release) { (parts::cell(cell)) } }
                     }

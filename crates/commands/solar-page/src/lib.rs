@@ -12,7 +12,6 @@ mod checks;
 mod filter;
 mod findings;
 mod fleet;
-mod grid;
 mod memo;
 mod pages;
 mod parts;

@@ -8,10 +8,9 @@ use std::time::Duration;
 use solar_core::naming::object::ObjectName;
 use solar_core::store::journal::Bookmark;
 use solar_core::store::table::IndexKey;
+use solar_explain::grid::{Grid, Row};
 use solar_explain::{Explanation, Object, Snapshot};
 use tokio::time::Instant;
-
-use super::grid::{Grid, Row};
 
 /// Results also depend on the time and on shared objects, such as Registries. So they expire after this time for each Target
 /// of the fleet, or up to twice that. The work per second then does not grow with the fleet.

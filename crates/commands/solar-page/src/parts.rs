@@ -6,18 +6,19 @@ use http::{StatusCode, Uri};
 use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
 use solar_cluster::unreachable;
+use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition::fit_text;
 use solar_core::reporting::wording::grouped;
 use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::{Counts, State};
+use solar_explain::grid::{Cell, Row};
 use solar_explain::phase::Phase;
 use solar_explain::{Explanation, Gap, Object, Snapshot, escape};
 use solar_terminal::age;
 use solar_terminal::program::as_typed;
 
 use super::filter::Filter;
-use super::grid::{Cell, INSTALLED};
 
 /// The longest message on a page, in bytes.
 const MAX_MESSAGE: usize = 600;
@@ -183,12 +184,16 @@ pub(super) fn badge(phase: Phase, word: &str) -> Markup {
     html! { span class={ "state " (slug(phase)) } { (text(word)) } }
 }
 
-/// The state of a Target. Without a report, it must not look as if its workloads ran.
-pub(super) fn state(state: &State) -> Markup {
-    if state.is_unconfirmed() {
-        badge(Phase::Idle, "Ready, no report")
-    } else {
-        badge(state.phase, &state.reason)
+/// The state of a Target. A Target whose own charts are in order shows its worst workload in `cells`.
+pub(super) fn state(state: &State, cells: &Row) -> Markup {
+    let workloads = cells.0.iter().filter_map(|(_, cell)| Some((cell.state?, cell.phase)));
+    match workloads.min().filter(|(worst, _)| *worst < WorkloadState::NotConfirmed) {
+        _ if state.phase != Phase::Ready => badge(state.phase, &state.reason),
+        Some((worst, phase)) => badge(phase, worst.as_str()),
+        None if state.is_unconfirmed() => badge(Phase::Idle, "Not confirmed"),
+        // A workload that the reader may not see can be behind.
+        None if cells.0.iter().any(|(_, cell)| cell.state.is_none()) => badge(Phase::Ready, "Ready"),
+        None => badge(Phase::Ready, WorkloadState::Current.as_str()),
     }
 }
 
@@ -233,7 +238,7 @@ pub(super) fn cell(cell: &Cell) -> Markup {
     html! {
         span class={ "state " (slug(cell.phase)) } {
             @if let Some(version) = &cell.version { b { (text(&fit_text(version, 40))) } " " }
-            span.unseen[cell.word == INSTALLED && cell.version.is_some()] { (cell.word) }
+            span.unseen[cell.phase == Phase::Ready && cell.cause.is_empty() && cell.version.is_some()] { (cell.label()) }
         }
     }
 }

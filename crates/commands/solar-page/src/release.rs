@@ -7,6 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use maud::{Markup, html};
 use solar_api::conditions::{self, rolled_out};
 use solar_api::{RolloutPhase, StageStatus};
+use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
@@ -15,13 +16,13 @@ use solar_core::rollout::{id_in, installed, target_name};
 use solar_core::store::table::IndexKey;
 use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::Counts;
+use solar_explain::grid::{ACCEPTED, Cell, Grid};
 use solar_explain::phase::Phase;
 use solar_explain::{Explanation, Object, Snapshot};
 use solar_rollout::Order;
 use solar_terminal::program::as_typed;
 
 use super::filter::Filter;
-use super::grid::{ACCEPTED, Cell, Grid};
 use super::memo::Memo;
 use super::parts::{self, Page, badge, field, link, text};
 use super::readers::Grade;
@@ -38,6 +39,15 @@ fn rollout(release: &CachedRelease) -> Option<Condition> {
 
 pub(super) fn is_rolling(release: &CachedRelease) -> bool {
     rollout(release).is_some_and(|it| it.status != "True")
+}
+
+/// Returns whether the Target of `cell` may keep a rollout from going on, so that a skip helps. One that waits for its turn does not.
+fn can_stop_rollout(cell: &Cell, has_revision: bool) -> bool {
+    match (cell.state, cell.cause) {
+        (Some(WorkloadState::Current), _) | (None, ACCEPTED) => false,
+        (Some(WorkloadState::Updating), _) | (Some(WorkloadState::Behind), "" | "Waiting") => has_revision,
+        _ => true,
+    }
 }
 
 fn phase_of(rollout: &Condition) -> Phase {
@@ -76,16 +86,15 @@ pub(super) fn stage(stage: &StageStatus) -> Markup {
     html! { b { (text(name)) } (parts::bar(&counts, count(total))) span { (grouped(count(done))) " of " (grouped(count(total))) " done " @if let Some(it) = unchanged { "(" (grouped(count(it))) " unchanged) " } (legend) } }
 }
 
-/// The words for the cells of a Release.
-fn word(phase: Phase) -> &'static str {
-    match phase {
-        Phase::Ready => "installed",
-        Phase::Updating => "not yet",
-        Phase::Idle => "other",
-        Phase::Failed => "failed or blocked",
-        Phase::Silent => "silent",
-    }
+/// The numbers of `cells` by the states of their workloads, the best first.
+fn legend(cells: &Tally) -> Markup {
+    html! { span.names { @for ((state, phase), count) in cells.iter().rev() {
+        (badge(*phase, &format!("{} {}", grouped(*count), state.map_or("other", WorkloadState::in_words)))) " "
+    } } }
 }
+
+/// The number of cells for each state and color.
+type Tally = BTreeMap<(Option<WorkloadState>, Phase), usize>;
 
 pub(super) fn list(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: Timestamp) -> Page {
     let releases = snapshot.cache.releases.iter().filter(|it| {
@@ -96,10 +105,14 @@ pub(super) fn list(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
     let (page, title) = (filter.page(releases.len(), ROWS), counted(releases.len(), "Release"));
     let shown: Vec<_> = releases.into_iter().skip((page.0 - 1) * ROWS).take(ROWS).collect();
     let grid = Grid::new(snapshot, now);
-    let mut by_release: BTreeMap<_, _> = shown.iter().map(|it| (&it.meta.name, Counts::default())).collect();
+    let mut by_release: BTreeMap<_, _> =
+        shown.iter().map(|it| (&it.meta.name, (Counts::default(), Tally::new()))).collect();
     for target in snapshot.cache.targets.names() {
         for (release, cell) in &memo.row(&grid, target).0 {
-            by_release.get_mut(release).into_iter().for_each(|counts| counts.add(cell.phase));
+            if let Some((counts, tally)) = by_release.get_mut(release) {
+                counts.add(cell.phase);
+                *tally.entry((cell.state, cell.phase)).or_default() += 1;
+            }
         }
     }
     let body = html! {
@@ -109,12 +122,12 @@ pub(super) fn list(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
             thead { tr { th { "Release" } th { "Wants" } th colspan="2" { "Targets" } th { "Rollout" } } }
             tbody { @for release in &shown {
                 @let name = &release.meta.name;
-                @let counts = by_release.get(name).copied().unwrap_or_default();
+                @let (counts, tally) = &by_release[name];
                 tr {
                     th scope="row" { (link("releases", name)) }
                     td { (text(grid.wanted(name).unwrap_or("unknown"))) }
-                    td { (parts::bar(&counts, counts.total())) }
-                    td { @if counts.total() == 0 { span.soft { "none" } } (parts::legend(&counts, word)) }
+                    td { (parts::bar(counts, counts.total())) }
+                    td { @if counts.total() == 0 { span.soft { "none" } } (legend(tally)) }
                     td { @if let Some(it) = rollout(release) { (badge(phase_of(&it), &it.reason)) } }
                 }
             } }
@@ -150,9 +163,12 @@ pub(super) fn page(
     let cells: BTreeMap<_, _> = cells.chain(unseen.iter().map(|(it, cell)| (*it, cell))).collect();
     let mut versions: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
     for (target, cell) in &cells {
-        versions.entry((cell.phase, cell.word, cell.version.as_deref())).or_default().push(target);
+        versions.entry((cell.phase, cell.label(), cell.version.as_deref())).or_default().push(target);
     }
-    let counts: Counts = cells.values().map(|it| it.phase).collect();
+    let mut tally = Tally::new();
+    for cell in cells.values() {
+        *tally.entry((cell.state, cell.phase)).or_default() += 1;
+    }
     let phases = versions.keys().map(|(phase, ..)| *phase).chain(rollout(release).as_ref().map(phase_of));
     let phase = phases.chain(problem.as_ref().map(|_| Phase::Failed)).min().unwrap_or(Phase::Idle);
     let version = &release.content.component_version;
@@ -186,7 +202,7 @@ pub(super) fn page(
         div { @if let Some((stages, state)) = stages.zip(state) { (timeline::of(snapshot, name, stages, state, now)) } }
         h2 { "What runs where" }
         @if let Some(it) = condition::find(&release.status.get().conditions, conditions::installed::TYPE) { p { (parts::prose(&it.message, now)) } }
-        p.names { (parts::legend(&counts, word)) a href={ "/" (Filter::default().link("release", &name.to_string())) } { "Show " (counted(cells.len(), "Target")) " in the fleet" } }
+        p.names { (legend(&tally)) a href={ "/" (Filter::default().link("release", &name.to_string())) } { "Show " (counted(cells.len(), "Target")) " in the fleet" } }
         div.table { table.wide {
             thead { tr { th { "Installed version" } th { "State" } th { "Count" } th { "Targets" } } }
             tbody { @for ((phase, word, version), targets) in versions.iter().take(VERSIONS) {
@@ -247,7 +263,8 @@ fn targets(
     let lost: BTreeSet<_> = remembered
         .filter(|it| !cells.contains_key(it) && snapshot.shows("Target", Some(&it.namespace)))
         .collect();
-    let gone = Cell { phase: Phase::Idle, word: "No longer bound", version: None, message: None };
+    let gone =
+        Cell { state: None, phase: Phase::Idle, cause: "No longer bound", version: None, message: None };
     let mut rows: Vec<_> =
         lost.iter().map(|it| (it, &gone)).chain(cells.iter().map(|(it, cell)| (*it, *cell))).collect();
     rows.sort_by_key(|(it, cell)| (!lost.contains(it), cell.phase));
@@ -273,7 +290,7 @@ fn targets(
                     td {
                         @if is_skipped(target) {
                             span.soft { "skipped" }
-                        } @else if may_skip && cell.phase != Phase::Ready && cell.word != ACCEPTED && (cell.phase != Phase::Updating || revision == Some(&state.revision)) {
+                        } @else if may_skip && can_stop_rollout(cell, revision == Some(&state.revision)) {
                             (action::button(name, &state.revision, &Order::Skip { targets: vec![target.to_string()] }))
                         }
                     }

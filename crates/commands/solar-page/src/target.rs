@@ -4,12 +4,12 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::conditions::installed;
 use solar_core::naming::object::ObjectName;
+use solar_explain::grid::{Grid, Row};
 use solar_explain::phase::Phase;
 use solar_explain::{Node, Object, ObjectFinding, Snapshot, Tree};
 use solar_terminal::age;
 
 use super::filter::Filter;
-use super::grid::{Grid, Row};
 use super::parts::{self, Page, badge, text};
 
 /// Returns how a finding looks. A notice must not look like a success.
@@ -21,9 +21,11 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
     let (title, state, target) =
         (format!("Target {name}"), snapshot.shown_state(name), snapshot.cache.targets.get(name));
     let report = target.and_then(|target| snapshot.cache.reports.get(name)?.of_target(target).ok());
+    let grid = Grid::new(snapshot, now);
+    let picture = Picture { target: name, cells: grid.row(name), grid, now };
     let below = html! {
         @if let Some(state) = &state {
-            (parts::state(state)) @if let Some(since) = state.since { " for " (age(since, now)) } " · "
+            (parts::state(state, &picture.cells)) @if let Some(since) = state.since.filter(|_| state.phase != Phase::Ready) { " for " (age(since, now)) } " · "
         }
         @if let Some(report) = report {
             "Last report " (age(report.time(), now)) " ago"
@@ -33,8 +35,6 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
             "Its report cannot be shown"
         }
     };
-    let grid = Grid::new(snapshot, now);
-    let picture = Picture { target: name, cells: grid.row(name), grid, now };
     let body = html! {
         (parts::headline(state.as_ref().map_or(tree.root.phase().min(Phase::Idle), |it| it.phase), &title, below))
         p.names { @for (key, value) in target.iter().flat_map(|it| &it.labels) {
@@ -125,7 +125,7 @@ impl Picture<'_> {
             div class={ "node " (parts::slug(cell.phase)) } {
                 small { "Workload" }
                 span.name { (text(cell.version.as_deref().unwrap_or("no version"))) @if let Some(wanted) = self.grid.wanted(release) { span.soft { " · wants " (text(wanted)) } } }
-                (badge(cell.phase, cell.word))
+                (badge(cell.phase, &cell.label()))
                 @if let Some(message) = &cell.message { p title=(text(message)) { (text(message)) } }
             }
         })

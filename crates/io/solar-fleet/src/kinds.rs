@@ -16,22 +16,6 @@ use solar_explain::{Link, Object, Snapshot};
 use crate::health::status_written_at;
 use crate::{Namespaced, Raw};
 
-/// The kinds that decide what each Target installs, and how far it has come.
-pub const DELIVERIES: &[&str] = &[
-    "ComponentVersion",
-    "ReferenceGrant",
-    "Registry",
-    "RegistryBinding",
-    "Release",
-    "ReleaseBinding",
-    "ReleaseRevision",
-    "RenderArtifact",
-    "RenderBinding",
-    "RenderTask",
-    "Target",
-    "TargetReport",
-];
-
 pub(crate) struct Kind {
     pub name: &'static str,
     pub resource: ApiResource,
@@ -75,6 +59,9 @@ impl Kind {
         Self { name: R::KIND, resource: ApiResource::erase::<K>(&()), put }
     }
 }
+
+/// The kinds that decide what each Target installs, and how far it has come.
+pub const DELIVERIES: &[&str] = solar_explain::DELIVERIES;
 
 /// Returns the name of `kind` in addresses and roles, such as `releases`.
 pub fn plural(kind: &str) -> String {

@@ -64,7 +64,10 @@ pub use profile::{Profile, ProfileSpec, ProfileStatus};
 pub use reference_grant::{GrantCheck, GrantFrom, GrantLimits, GrantTo, ReferenceGrant, ReferenceGrantSpec};
 pub use registry::{Registry, RegistrySpec, RegistryStatus, RepositoryLayout};
 pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBindingStatus};
-pub use release::{LastChange, Release, ReleaseChanges, ReleaseSpec, ReleaseStatus, TargetCounts};
+pub use release::{
+    LastChange, Release, ReleaseChanges, ReleaseSpec, ReleaseStatus, ReleaseSummary, TargetCounts,
+    WorkloadCounts,
+};
 pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStatus};
 pub use release_revision::{ReleaseRevision, ReleaseRevisionSpec};
 pub use render_artifact::{ChartSignatures, RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};

@@ -29,33 +29,54 @@ use crate::workload::{
     category = "solar",
     doc = "A ComponentVersion with the values for its installation.",
     selectable = ".spec.componentVersionRef.name",
+    printcolumn(name = "State", type_ = "string", json_path = ".status.summary.state"),
+    printcolumn(name = "Current", type_ = "string", json_path = ".status.summary.progress"),
+    printcolumn(name = "Reason", type_ = "string", json_path = ".status.summary.reason"),
+    printcolumn(name = "Chart", type_ = "string", json_path = ".status.chart.version"),
     printcolumn(name = "ComponentVersion", type_ = "string", json_path = ".spec.componentVersionRef.name"),
     printcolumn(
         name = "Resolved",
         type_ = "string",
-        json_path = ".status.conditions[?(@.type==\"ComponentVersionResolved\")].status"
+        json_path = ".status.conditions[?(@.type==\"ComponentVersionResolved\")].status",
+        priority = 1
     ),
-    printcolumn(name = "Installed", type_ = "integer", json_path = ".status.targets.installed"),
-    printcolumn(name = "Installing", type_ = "integer", json_path = ".status.targets.installing"),
-    printcolumn(name = "Failed", type_ = "integer", json_path = ".status.targets.failed"),
-    printcolumn(name = "Unknown", type_ = "integer", json_path = ".status.targets.unknown"),
+    printcolumn(
+        name = "Updating",
+        type_ = "integer",
+        json_path = ".status.summary.workloads.updating",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Behind",
+        type_ = "integer",
+        json_path = ".status.summary.workloads.behind",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Failed",
+        type_ = "integer",
+        json_path = ".status.summary.workloads.failed",
+        priority = 1
+    ),
+    printcolumn(
+        name = "Silent",
+        type_ = "integer",
+        json_path = ".status.summary.workloads.silent",
+        priority = 1
+    ),
     printcolumn(
         name = "Rollout",
         type_ = "string",
-        json_path = ".status.conditions[?(@.type==\"RolledOut\")].reason"
+        json_path = ".status.conditions[?(@.type==\"RolledOut\")].reason",
+        priority = 1
     ),
-    printcolumn(name = "Stage", type_ = "string", json_path = ".status.rollout.stage"),
-    printcolumn(name = "Progress", type_ = "string", json_path = ".status.rollout.progress"),
-    printcolumn(name = "Chart", type_ = "string", json_path = ".status.chart.version"),
+    printcolumn(name = "Stage", type_ = "string", json_path = ".status.rollout.stage", priority = 1),
+    printcolumn(name = "Progress", type_ = "string", json_path = ".status.rollout.progress", priority = 1),
     printcolumn(
         name = "Ready",
         type_ = "string",
-        json_path = ".status.conditions[?(@.type==\"Ready\")].status"
-    ),
-    printcolumn(
-        name = "Reason",
-        type_ = "string",
-        json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
+        json_path = ".status.conditions[?(@.type==\"Ready\")].status",
+        priority = 1
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
@@ -197,6 +218,9 @@ pub struct ReleaseStatus {
     /// The Targets that accept the Release, by the state of its current version. Absent if none of them has a report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub targets: Option<TargetCounts>,
+    /// The state of its workloads, and what its change waits for, as kubectl and `status` show them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub summary: Option<ReleaseSummary>,
     /// How far the last change has come. Absent without `spec.rollout`, unless a withdrawal still counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
@@ -243,12 +267,47 @@ pub struct LastChange {
     pub time: Option<Time>,
 }
 
+/// A Release in a few words.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct ReleaseSummary {
+    /// The state of its worst workload: `Failed`, `Silent`, `Updating`, `Behind`, `NotConfirmed` or `Current`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
+    /// How many of its workloads are current, such as `2/3`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
+    /// Its workloads by their state. Absent if none of its Targets has a report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub workloads: Option<WorkloadCounts>,
+    /// The reason of `Ready`, unless the Release is ready. A ready Release whose rollouts are paused has `Paused`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
+}
+
+/// Numbers of workloads, measured against what their Release asks for now.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct WorkloadCounts {
+    /// They run that, and are healthy.
+    pub current: i32,
+    /// They have been given that, and are not there yet.
+    pub updating: i32,
+    /// They run something else, and nothing is under way.
+    pub behind: i32,
+    /// What they run, or are installing, is broken.
+    pub failed: i32,
+    /// Their clusters have stopped reporting.
+    pub silent: i32,
+    /// Their clusters have never reported.
+    pub not_confirmed: i32,
+}
+
 /// Numbers of Targets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 pub struct TargetCounts {
     /// Targets on which it runs.
     pub installed: i32,
-    /// Targets that are behind.
+    /// Targets that report, and do not run it yet. `summary` tells those that are updating from those that are behind.
     pub installing: i32,
     /// Targets on which it fails, or was suspended or edited.
     pub failed: i32,

@@ -14,7 +14,9 @@ pub mod commits;
 mod explain;
 mod finding;
 pub mod fleet;
+pub mod grid;
 mod links;
+pub mod names;
 pub mod phase;
 mod references;
 pub mod releases;
@@ -34,7 +36,7 @@ pub use links::Link;
 pub use references::named_artifacts;
 pub use references::referred;
 pub use scope::Scope;
-pub use snapshot::{Gap, Notice, OBSTACLES, Query, Snapshot};
+pub use snapshot::{DELIVERIES, Gap, Notice, OBSTACLES, Query, Snapshot};
 pub use solar_core::reporting::escape;
 pub use tree::{Node, Tree};
 

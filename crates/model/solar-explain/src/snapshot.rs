@@ -7,17 +7,35 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use jiff::Timestamp;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
 use solar_api::conditions::{chart_available, deliverable, removing};
+use solar_core::delivery::Delivery;
 use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Health, Observation};
+use solar_core::targets::{self, CachedTarget};
 
 use crate::advice::Advice;
 use crate::fleet::{Fleet, Shown, State};
 use crate::phase::Phase;
 use crate::{Explanation, Facts, Link, Object, Scope, Unwritten, explain};
+
+/// The kinds from which the deliveries of a Target follow.
+pub const DELIVERIES: &[&str] = &[
+    "ComponentVersion",
+    "ReferenceGrant",
+    "Registry",
+    "RegistryBinding",
+    "Release",
+    "ReleaseBinding",
+    "ReleaseRevision",
+    "RenderArtifact",
+    "RenderBinding",
+    "RenderTask",
+    "Target",
+    "TargetReport",
+];
 
 /// The kinds besides Targets whose problems keep a change from arriving.
 pub const OBSTACLES: [&str; 6] =
@@ -318,6 +336,17 @@ impl Snapshot {
             .filter(|(_, it)| it.has_drifted)
             .map(|(target, it)| format!("{} on {target}", it.name))
             .collect()
+    }
+
+    /// Returns a delivery for each Release that is bound to `target`. Without all kinds in [`DELIVERIES`], or without other
+    /// namespaces, they follow from the statuses.
+    pub fn deliveries(&self, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
+        let has_all_kinds = DELIVERIES.iter().all(|kind| self.listing(kind) == Some(&Ok(())));
+        if has_all_kinds && self.namespace.is_none() && self.scope.is_none() {
+            targets::deliveries(&self.cache, target, now)
+        } else {
+            targets::partial_deliveries(&self.cache, target, now)
+        }
     }
 
     /// Returns the state of a Target. A status that cannot be written does not count.

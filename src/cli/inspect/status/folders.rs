@@ -1,13 +1,8 @@
-//! The commit that each Release from a folder asks for, and how many Targets run it.
+//! The commit that each Release from a folder asks for, and how many Targets run it, for JSON.
 
 use serde::Serialize;
 use solar_core::release::CachedRelease;
-use solar_core::reporting::wording::grouped;
 use solar_explain::{Snapshot, commits};
-use solar_terminal::{Cell, Terminal, table};
-
-/// The most Releases that are printed, unless all are requested.
-const MOST: usize = 10;
 
 /// A Release from a folder.
 #[derive(Debug, PartialEq, Serialize)]
@@ -36,22 +31,4 @@ pub(super) fn all(snapshot: &Snapshot) -> Vec<Folder> {
     let mut found: Vec<_> = cache.releases.iter().filter_map(|it| of(it)).collect();
     found.sort_by_cached_key(|it| (it.installed == it.targets, it.release.clone()));
     found
-}
-
-/// Returns a table, or nothing if there are no `folders`.
-pub(super) fn text(folders: &[Folder], terminal: Terminal, shows_all: bool) -> String {
-    if folders.is_empty() {
-        return String::new();
-    }
-    let most = if shows_all { folders.len() } else { MOST };
-    let mut rows = vec![["RELEASE", "WANTS COMMIT", "INSTALLED"].map(Cell::from)];
-    for Folder { release, commit, installed, targets } in folders.iter().take(most) {
-        let counts = installed.zip(*targets).map(|(installed, all)| format!("{installed}/{all}"));
-        rows.push([release.as_str(), commit, counts.as_deref().unwrap_or("not confirmed")].map(Cell::from));
-    }
-    let more = match folders.len().saturating_sub(most) {
-        0 => String::new(),
-        more => format!("Not shown: {} more. Add --all to see them.\n", grouped(more)),
-    };
-    format!("\n{}{more}", table(&rows, terminal))
 }

@@ -3,8 +3,10 @@
 mod findings;
 mod folders;
 mod print;
+mod releases;
 #[cfg(test)]
 mod tests;
+mod workloads;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -21,11 +23,12 @@ use solar_core::target_report::trust;
 use solar_explain::fleet::{self, SampledCause, Summary};
 use solar_explain::phase::Phase;
 use solar_explain::triage::{self, FleetFinding};
-use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, advice, escape, releases};
+use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, advice, escape};
 use solar_fleet::Source;
 use solar_terminal::{Output, Terminal};
 
 use self::folders::Folder;
+use self::releases::Line;
 use crate::adapters::clock::Clock;
 use crate::cli::args::connection::{self, ConnectArgs};
 
@@ -50,16 +53,21 @@ struct Json<'a> {
     summary: &'a Summary,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     commits: &'a [Folder],
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    releases: &'a [Line],
 }
 
 /// Flags of `status`.
 #[derive(Debug, Args)]
 pub struct StatusArgs {
+    /// A Release, to list its clusters, or a Target, to list its Releases: NAMESPACE/NAME, or NAME if that is unique
+    #[arg(value_name = "NAME", conflicts_with_all = ["watch", "check"])]
+    pub object: Option<String>,
     /// Only the objects of this namespace; all by default
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
-    /// List all findings and namespaces. By default, at most ten findings of each severity are shown, and a long list of healthy
-    /// namespaces becomes one line
+    /// List all Releases, findings and namespaces. By default, at most ten findings of each severity are shown, and a long list of
+    /// current Releases or healthy namespaces becomes one line
     #[arg(long)]
     pub all: bool,
     /// Keep the output up to date, until Ctrl-C
@@ -111,24 +119,30 @@ async fn read(
 ) -> Result<(String, Summary), String> {
     let namespace = args.namespace.as_deref().filter(|name| !name.is_empty());
     namespace.map(connection::namespace_name).transpose().map_err(|why| format!("--namespace: {why}"))?;
+    if let Some(name) = &args.object {
+        let text = workloads::show(name, namespace, args.output, (client, url), clock.wall()).await?;
+        return Ok((text, Summary::default()));
+    }
     let source = Source::new(client.clone(), namespace);
     // The tasks and artifacts are many, so they are only read for the Targets that are explained.
     let kinds = [&KINDS[..], &OBSTACLES, &[REVISIONS]].concat();
-    let show = |summary: &Summary, commits: &[Folder], terminal| match args.output {
+    let lines = || (releases::all(&source.snapshot(), clock.wall()), folders::all(&source.snapshot()));
+    let show = |summary: &Summary, (releases, commits): &(Vec<Line>, Vec<Folder>), terminal| match args.output
+    {
         Output::Text => {
-            print::text(&as_shown(summary, &source.snapshot()), commits, terminal, clock.wall(), args.all)
+            print::text(&as_shown(summary, &source.snapshot()), releases, terminal, clock.wall(), args.all)
         }
         // All values are text and numbers.
-        Output::Json => {
-            escape::lines(&serde_json::to_string_pretty(&Json { summary, commits }).unwrap_or_default())
-        }
+        Output::Json => escape::lines(
+            &serde_json::to_string_pretty(&Json { summary, commits, releases }).unwrap_or_default(),
+        ),
     };
     let has_targets = || {
         let snapshot = source.snapshot();
         match (snapshot.listing("Target"), snapshot.listing("Release")) {
             // A team may only have Releases.
             (Some(Err(Gap::Forbidden(_))), Some(Ok(()))) if namespace.is_some() => Ok(()),
-            (Some(Err(gap)), _) => Err(refused(gap, namespace, url)),
+            (Some(Err(gap)), _) => Err(refused(gap, "Target", namespace, url)),
             _ => Ok(()),
         }
     };
@@ -137,15 +151,14 @@ async fn read(
         has_targets()?;
         let examples = explain_examples(&source, clock.wall()).await;
         let summary = summary(&source.snapshot(), &examples, clock.wall());
-        let commits = folders::all(&source.snapshot());
-        return Ok((show(&summary, &commits, Terminal::of_stdout()), summary));
+        return Ok((show(&summary, &lines(), Terminal::of_stdout()), summary));
     }
     let redraw = async {
         while kinds.iter().any(|kind| source.snapshot().listing(kind).is_none()) {
             tokio::time::sleep(REDRAW / 20).await;
         }
         has_targets()?;
-        let mut shown: Option<(Summary, Vec<Folder>)> = None;
+        let mut shown = None;
         loop {
             let examples = explain_examples(&source, clock.wall()).await;
             for _ in 0..REDRAWS {
@@ -153,14 +166,14 @@ async fn read(
                 summary.warning = has_targets().err().or(summary.warning);
                 // The window may have a new size. Ages change all the time, which only matters on a screen.
                 let terminal = Terminal::of_stdout();
-                let commits = folders::all(&source.snapshot());
+                let lines = lines();
                 let is_news = terminal.is_screen
-                    || shown.as_ref().is_none_or(|(old, built)| (old, built) != (&summary, &commits));
-                if is_news && terminal.replace(&show(&summary, &commits, terminal)).is_err() {
+                    || shown.as_ref().is_none_or(|(old, earlier)| (old, earlier) != (&summary, &lines));
+                if is_news && terminal.replace(&show(&summary, &lines, terminal)).is_err() {
                     // The reader has closed the pipe.
                     return Ok((String::new(), summary));
                 }
-                shown = Some((summary, commits));
+                shown = Some((summary, lines));
                 tokio::time::sleep(REDRAW).await;
             }
         }
@@ -250,11 +263,11 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     }
     let gap = |kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?.describe(kind)));
     (summary.held, summary.unmatched) =
-        (releases::held(&snapshot.cache), releases::unmatched(&snapshot.cache));
+        (solar_explain::releases::held(&snapshot.cache), solar_explain::releases::unmatched(&snapshot.cache));
     (summary.grants, summary.elsewhere) =
-        (reference_grant::warnings(&snapshot.cache), releases::elsewhere(snapshot));
+        (reference_grant::warnings(&snapshot.cache), solar_explain::releases::elsewhere(snapshot));
     (summary.unverified, summary.behind) =
-        (trust::warnings(&snapshot.cache), releases::behind(&snapshot.cache));
+        (trust::warnings(&snapshot.cache), solar_explain::releases::behind(&snapshot.cache));
     Summary { unchecked: OBSTACLES.into_iter().chain(KINDS).filter_map(gap).collect(), ..summary }
 }
 
@@ -269,15 +282,15 @@ fn as_shown(summary: &Summary, snapshot: &Snapshot) -> Summary {
     Summary { targets, ready, failed, silent, updating, namespaces, ..summary.clone() }
 }
 
-fn refused(gap: &Gap, namespace: Option<&str>, url: &str) -> String {
+fn refused(gap: &Gap, kind: &str, namespace: Option<&str>, url: &str) -> String {
     match gap {
         Gap::Undefined => format!(
-            "the definition of Targets is not installed in the cluster {url}: install it, or correct --context"
+            "the definition of {kind}s is not installed in the cluster {url}: install it, or correct --context"
         ),
         Gap::Forbidden(why) if namespace.is_none() => {
-            format!("you may not list the Targets of all namespaces: {why}; choose one with --namespace")
+            format!("you may not list the {kind}s of all namespaces: {why}; choose one with --namespace")
         }
         Gap::Unreachable(why) => unreachable(url, why),
-        gap => format!("cannot read Targets: {}", gap.describe("Target")),
+        gap => format!("cannot read {kind}s: {}", gap.describe(kind)),
     }
 }

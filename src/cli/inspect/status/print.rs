@@ -14,22 +14,23 @@ use solar_terminal::progress::bar;
 use solar_terminal::{Cell, Color, Terminal, age, table};
 
 use super::findings;
-use super::folders::{self, Folder};
+use super::releases::{self, Line};
 
 /// Maximum number of ready namespaces that are listed, unless all are requested.
 const MAX_READY: usize = 10;
 /// Width of the progress bar.
 const BAR: u64 = 30;
 
-/// Returns the numbers and the findings, and below them a table of the Targets and a command.
+/// Returns the Releases, the numbers and the findings, and below them a table of the Targets and a command.
 pub(super) fn text(
     summary: &Summary,
-    commits: &[Folder],
+    releases: &[Line],
     terminal: Terminal,
     now: Timestamp,
     shows_all: bool,
 ) -> String {
-    let mut text = match summary.targets {
+    let mut text = releases::text(releases, terminal, shows_all);
+    text += &match summary.targets {
         0 if summary.unchecked.contains_key("Target") => "You may not list the Targets here.\n".to_owned(),
         0 => "There are no Targets here. Check --namespace and --context, or add a cluster with `connect`.\n"
             .to_owned(),
@@ -43,7 +44,6 @@ pub(super) fn text(
     if summary.targets > 0 {
         text.push_str(&groups(summary, terminal, now, shows_all));
     }
-    text.push_str(&folders::text(commits, terminal, shows_all));
     text.push_str(&elsewhere(&summary.elsewhere, terminal));
     for Behind { release, revision, targets } in &summary.behind {
         let (word, on) = (terminal.paint(Color::Waiting, "Behind:"), counted(*targets, "Target"));

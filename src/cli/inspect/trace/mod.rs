@@ -11,7 +11,7 @@ use kube::Client;
 use solar_cluster::Connection;
 use solar_core::naming::object::ObjectName;
 use solar_explain::advice::{self, Advice};
-use solar_explain::{Object, Tree, escape};
+use solar_explain::{Gap, Object, Tree, escape, names};
 use solar_fleet::Source;
 use solar_terminal::{Color, Output, Terminal};
 use tokio::time::Instant;
@@ -39,7 +39,7 @@ const KINDS: [&str; 11] = [
 #[derive(Debug, Args)]
 pub struct TraceArgs {
     /// The object as KIND/NAMESPACE/NAME, KIND/NAME or KIND NAME. Kinds can be written as for kubectl, such as `target`,
-    /// `targets` or `tgt`
+    /// `targets` or `tgt`. For a Release or a Target, NAMESPACE/NAME is enough
     #[arg(value_name = "OBJECT", num_args = 1..=2, required = true)]
     pub object: Vec<String>,
     /// Namespace of the object, if OBJECT does not contain it; that of the context by default
@@ -62,7 +62,8 @@ pub struct TraceArgs {
 /// An object as it is named on the command line.
 #[derive(Debug, PartialEq)]
 pub(in crate::cli) struct Reference<'a> {
-    kind: &'static str,
+    /// `None` for a Release or a Target, whichever has the name.
+    kind: Option<&'static str>,
     namespace: Option<&'a str>,
     name: &'a str,
 }
@@ -72,17 +73,20 @@ impl TraceArgs {
     pub(in crate::cli) fn reference(&self) -> Result<Reference<'_>, String> {
         let parts: Vec<&str> = self.object.iter().flat_map(|part| part.split('/')).collect();
         let (kind, namespace, name) = match *parts {
-            [kind, name] => (kind, None, name),
-            [kind, namespace, name] => (kind, Some(namespace), name),
+            [namespace, name] if self.object.len() == 1 && named_kind(namespace).is_none() => {
+                (None, Some(namespace), name)
+            }
+            [kind, name] => (Some(kind), None, name),
+            [kind, namespace, name] => (Some(kind), Some(namespace), name),
             _ => return Err("name one object, such as target/fleet/edge-1".to_owned()),
         };
-        let kind = parse_kind(kind)?;
+        let kind = kind.map(parse_kind).transpose()?;
         let namespace = connection::namespace(namespace, self.namespace.as_deref())?;
         if !ObjectName::new(namespace.unwrap_or("default"), name).is_possible() {
             let shown = [namespace.unwrap_or_default(), name].join("/");
             return Err(format!(
                 "no {} can be named `{}`",
-                kind.to_lowercase(),
+                kind.unwrap_or("object").to_lowercase(),
                 shown.trim_start_matches('/')
             ));
         }
@@ -90,11 +94,27 @@ impl TraceArgs {
     }
 }
 
-/// Finds a kind by any name that kubectl accepts, in any case, with or without the API group.
+/// Finds a kind of the controller by any name that kubectl accepts, in any case, with or without the API group.
+fn named_kind(text: &str) -> Option<&'static str> {
+    kinds::named(text.split('.').next().unwrap_or_default()).map(|kind| kind.name)
+}
+
+/// Like [`named_kind`], for a kind that can be traced.
 fn parse_kind(text: &str) -> Result<&'static str, String> {
-    kinds::named(text.split('.').next().unwrap_or_default())
-        .and_then(|named| KINDS.into_iter().find(|kind| *kind == named.name))
+    named_kind(text)
+        .filter(|kind| KINDS.contains(kind))
         .ok_or_else(|| format!("`{text}` cannot be traced: use one of {}", KINDS.join(", ").to_lowercase()))
+}
+
+async fn release_or_target(client: &Client, url: &str, name: &ObjectName) -> Result<Object, String> {
+    let source = Source::new(client.clone(), Some(&name.namespace));
+    source.list(&["Release", "Target"], |_, _| ()).await;
+    let snapshot = source.into_snapshot();
+    match (snapshot.listing("Release"), snapshot.listing("Target")) {
+        (Some(Err(Gap::Unreachable(why))), _) => Err(solar_cluster::unreachable(url, why)),
+        (Some(Err(gap)), Some(Err(_))) => Err(gap.describe("Release")),
+        _ => names::release_or_target(&snapshot.cache, &name.to_string()),
+    }
 }
 
 /// Prints the tree.
@@ -111,8 +131,11 @@ pub fn run(args: &TraceArgs) -> Result<(), String> {
 /// Returns the output. With `--watch` it is printed again and again instead. `url` is the address of the API server.
 pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -> Result<String, String> {
     let Reference { kind, namespace, name } = args.reference()?;
-    let object =
-        Object { kind, name: ObjectName::new(namespace.unwrap_or(client.default_namespace()), name) };
+    let name = ObjectName::new(namespace.unwrap_or(client.default_namespace()), name);
+    let object = match kind {
+        Some(kind) => Object { kind, name },
+        None => release_or_target(client, url, &name).await?,
+    };
     let source = Source::new(client.clone(), Some(&object.name.namespace));
     let show =
         |((tree, advice), warnings): &((Tree, Option<Advice>), Vec<String>), terminal: Terminal| match args

@@ -392,6 +392,10 @@ fn catalog() -> Vec<Full> {
                 "effectiveUniqueName": "web",
                 "renderTaskRef": "rt",
                 "targets": { "installed": 4, "installing": 3, "failed": 2, "unknown": 1 },
+                "summary": {
+                    "state": "Failed", "progress": "4/10", "reason": "Held",
+                    "workloads": { "current": 4, "updating": 1, "behind": 2, "failed": 2, "silent": 1, "notConfirmed": 0 },
+                },
                 "rollout": rollout_status(),
                 "openChecks": [check_reference()],
                 "checks": [{

@@ -11,6 +11,8 @@ mod content;
 pub mod hold_reason;
 pub mod reasons;
 mod state;
+mod workload;
 
 pub use content::Content;
 pub use state::{Baseline, Checks, Contact, Count, Delivery, Evidence, Facts, Pushed, Seen, State};
+pub use workload::WorkloadState;

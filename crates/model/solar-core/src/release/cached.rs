@@ -65,6 +65,11 @@ pub struct CachedRelease {
 }
 
 impl CachedRelease {
+    /// Returns whether its next change would wait for `rollout resume`.
+    pub(super) fn is_paused(&self) -> bool {
+        self.rollout.as_ref().is_some_and(|rollout| rollout.stages.as_ref().is_ok_and(|it| it.is_paused))
+    }
+
     /// Returns its `helm.keep`.
     pub fn kept_kinds(&self) -> &[String] {
         self.content.settings().helm.keep.as_deref().unwrap_or_default()

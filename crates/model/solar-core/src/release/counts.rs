@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use solar_api::TargetCounts;
 use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_DATE};
+use solar_api::{TargetCounts, WorkloadCounts};
 
+use crate::delivery::WorkloadState;
 use crate::naming::object::ObjectName;
 use crate::reporting::condition::Wanted;
 use crate::store::cache::Cache;
@@ -30,12 +31,14 @@ pub fn debounce(cache: &Cache, release: &ObjectName) -> Duration {
 }
 
 /// Returns the condition `Installed` of a Release. It quotes one `failure`, because a team may not be able to read reports.
-pub(super) fn condition(counts: TargetCounts, remark: &str, failure: Option<(&ObjectName, &str)>) -> Wanted {
-    let TargetCounts { installed, installing, failed, unknown } = counts;
+pub(super) fn condition(
+    counts: TargetCounts,
+    workloads: WorkloadCounts,
+    remark: &str,
+    failure: Option<(&ObjectName, &str)>,
+) -> Wanted {
     let cause = failure.map(|(target, why)| format!("{QUOTES_FAILURE}{target}: {why}")).unwrap_or_default();
-    let message = format!(
-        "Targets: {installed} installed, {installing} installing, {failed} failed, {unknown} unknown{remark}{cause}"
-    );
+    let message = format!("Targets: {}{remark}{cause}", WorkloadState::describe(workloads));
     match counts {
         TargetCounts { failed: 1.., .. } => Wanted::no(TYPE, FAILED, message),
         TargetCounts { installing: 1.., .. } => Wanted::no(TYPE, INSTALLING, message),
@@ -52,8 +55,14 @@ mod tests {
     fn a_failure_is_quoted_with_its_target() {
         let (counts, target) =
             (TargetCounts { failed: 2, ..TargetCounts::default() }, ObjectName::new("fleet", "a"));
-        let message = condition(counts, "", Some((&target, "It fails"))).message;
-        assert!(message.ends_with("2 failed, 0 unknown. On Target fleet/a: It fails"), "{message}");
+        let message = condition(
+            counts,
+            WorkloadCounts { failed: 2, ..WorkloadCounts::default() },
+            "",
+            Some((&target, "It fails")),
+        )
+        .message;
+        assert!(message.ends_with("Targets: 2 failed. On Target fleet/a: It fails"), "{message}");
     }
 
     #[test]
@@ -62,7 +71,13 @@ mod tests {
             [(2, 0, 0, 0, UP_TO_DATE), (2, 0, 0, 1, SILENT), (2, 1, 0, 1, INSTALLING), (2, 1, 1, 1, FAILED)]
         {
             assert_eq!(
-                condition(TargetCounts { installed, installing, failed, unknown }, "", None).reason,
+                condition(
+                    TargetCounts { installed, installing, failed, unknown },
+                    WorkloadCounts::default(),
+                    "",
+                    None
+                )
+                .reason,
                 reason
             );
         }

@@ -27,6 +27,7 @@ pub mod shorthand;
 mod state;
 mod status;
 mod steps;
+mod summary;
 pub(crate) mod triggers;
 pub mod versions;
 

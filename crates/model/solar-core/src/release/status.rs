@@ -7,7 +7,7 @@ use solar_api::conditions::{
 use solar_api::{ChartStatus, ReleaseStatus};
 
 use super::resolve::{self, Resolved};
-use super::{Milestone, changes, counts, following, held, lookup, milestones, shorthand};
+use super::{Milestone, changes, counts, following, held, lookup, milestones, shorthand, summary};
 use crate::relations::share::Share;
 use crate::release::CachedRelease;
 use crate::reporting::condition::{self, Wanted};
@@ -80,6 +80,7 @@ pub fn status(
         Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
     }
     Summary::default().apply(&mut status.conditions, generation, now);
+    let workloads = roster.map_or_else(|| stored.summary.as_ref()?.workloads, Roster::workloads);
     if let Some(roster) = roster {
         status.targets = roster.counts();
         status.suspended = roster.suspended.status();
@@ -87,7 +88,12 @@ pub fn status(
             Some(counts) => {
                 condition::set(
                     &mut status.conditions,
-                    &counts::condition(counts, &roster.suspended.remark(), roster.first_failure()),
+                    &counts::condition(
+                        counts,
+                        workloads.unwrap_or_default(),
+                        &roster.suspended.remark(),
+                        roster.first_failure(),
+                    ),
                     generation,
                     now,
                 );
@@ -96,6 +102,7 @@ pub fn status(
         }
     }
     qualify_ready(&mut status);
+    status.summary = summary::of(&status.conditions, workloads, release.is_paused());
     status.effective_unique_name =
         effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
     status.changes = Some(changes::of(cache, release, now));

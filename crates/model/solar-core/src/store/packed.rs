@@ -309,8 +309,10 @@ pack_fields! {
     api::NoticedRestore { namespace, name, time, over }
     api::ReleaseStatus {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
-        announced, changes, suspended
+        announced, changes, suspended, summary
     }
+    api::ReleaseSummary { state, progress, workloads, reason }
+    api::WorkloadCounts { current, updating, behind, failed, silent, not_confirmed }
     api::ReleaseChanges { content, version, acceptance }
     api::LastChange { hash, time }
     api::CheckReference { revision, stage, namespace, name, scope }

@@ -8,13 +8,15 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::{Gate, RevisionCount, RolloutPhase, RolloutStatus, TargetCounts, WithdrawnVersion};
+use solar_api::{
+    Gate, RevisionCount, RolloutPhase, RolloutStatus, TargetCounts, WithdrawnVersion, WorkloadCounts,
+};
 
 pub(crate) use self::membership::members;
 use self::membership::{absence, bindings, is_member};
 use super::reach::Reach;
 use super::suspended::Suspended;
-use crate::delivery::{Checks, Contact, Count, Delivery, Seen, State};
+use crate::delivery::{Checks, Contact, Count, Delivery, Seen, State, WorkloadState};
 use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
 use crate::release::CachedRelease;
@@ -38,6 +40,7 @@ pub struct Roster {
     received: BTreeMap<ObjectName, Delivery>,
     entries: BTreeMap<ObjectName, Entry>,
     counts: TargetCounts,
+    workloads: WorkloadCounts,
     /// The Targets that count as failed, and the Targets that fail with content other than the current content.
     failed: BTreeSet<ObjectName>,
     /// The number of counted Targets with a report, and of those with a delivery, too.
@@ -101,6 +104,7 @@ struct Entry {
     delivery: Option<Delivery>,
     /// `None` if the Target refuses the Release, or has lost its binding.
     count: Option<Count>,
+    state: Option<WorkloadState>,
     has_report: bool,
 }
 
@@ -142,6 +146,11 @@ impl Roster {
     /// Returns the numbers for `status.targets`; `None` if no Target has a report.
     pub fn counts(&self) -> Option<TargetCounts> {
         (self.reports.0 > 0).then_some(self.counts)
+    }
+
+    /// Returns the numbers for `status.summary`; `None` if no Target has a report.
+    pub fn workloads(&self) -> Option<WorkloadCounts> {
+        (self.reports.0 > 0).then_some(self.workloads)
     }
 
     /// Returns the first Target that fails, with the cause.
@@ -359,7 +368,12 @@ impl Roster {
         let fails_with_other =
             is_member && delivery.as_ref().is_some_and(|it| matches!(it.state, State::Failed(_)));
         self.failed.extend((count == Some(Count::Failed) || fails_with_other).then(|| name.clone()));
-        let entry = Entry { delivery, count, has_report };
+        let state = match &delivery {
+            Some(delivery) => WorkloadState::of(delivery, wanted, self.basis.stages.is_some()),
+            None if has_report => Some(WorkloadState::Updating),
+            None => Some(WorkloadState::NotConfirmed),
+        };
+        let entry = Entry { delivery, count, state: state.filter(|_| is_member), has_report };
         self.add(&entry, 1);
         self.entries.insert(name, entry);
     }
@@ -426,6 +440,9 @@ impl Roster {
             Some(Count::Failed) => &mut self.counts.failed,
             Some(Count::Unknown) => &mut self.counts.unknown,
         } += sign;
+        if let Some(state) = entry.state {
+            *state.in_counts(&mut self.workloads) += sign;
+        }
         if let Some(content) = entry.delivery.as_ref().map_or(Some(None), |it| it.content.clone().map(Some)) {
             let (count, behind) = self.contents.remove(&content).unwrap_or_default();
             let behind = behind + sign * i32::from(entry.delivery.as_ref().is_some_and(Delivery::is_behind));

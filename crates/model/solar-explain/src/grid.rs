@@ -8,7 +8,7 @@ use solar_api::conditions::installed::UNHEALTHY;
 use solar_api::{ChartState, Health};
 use solar_core::charts::layout;
 use solar_core::delivery::hold_reason::HoldReason;
-use solar_core::delivery::{Checks, Contact, Delivery, State};
+use solar_core::delivery::{Checks, Delivery, State, WorkloadState};
 use solar_core::naming::hash::PayloadHash;
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
@@ -17,18 +17,16 @@ use solar_core::reporting::condition;
 use solar_core::store::table::{CachedObject as _, IndexKey};
 use solar_core::target_report::{Chart, Trouble};
 use solar_core::targets::{CachedTarget, refusal};
-use solar_explain::fleet::HELD;
-use solar_explain::phase::Phase;
-use solar_explain::{Object, Query, Snapshot, commits};
 
-/// The word for a workload that is installed and healthy.
-pub(super) const INSTALLED: &str = "Installed";
+use crate::fleet::HELD;
+use crate::phase::Phase;
+use crate::{Object, Query, Snapshot, commits};
 
 /// The word for a workload of which the reader may see no more than that.
-pub(super) const ACCEPTED: &str = "Accepted";
+pub const ACCEPTED: &str = "Accepted";
 
 /// The cells of a fleet at one time.
-pub(super) struct Grid<'s> {
+pub struct Grid<'s> {
     snapshot: &'s Snapshot,
     now: Timestamp,
     columns: BTreeMap<&'s ObjectName, Column>,
@@ -43,15 +41,20 @@ struct Column {
     version: Option<Box<str>>,
     /// The commit of its current content, if it comes from a folder.
     commit: Option<String>,
+    has_stages: bool,
     /// Whether `build` has recorded a commit on it.
     is_built: bool,
 }
 
+/// One Release on one Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Cell {
+pub struct Cell {
+    /// The state of the workload; `None` if it is not bound or not accepted, or if the reader may not see it.
+    pub state: Option<WorkloadState>,
+    /// How much that matters.
     pub phase: Phase,
-    /// The state in a word or two.
-    pub word: &'static str,
+    /// The cause in a word or two. It is empty if the state says it all.
+    pub cause: &'static str,
     /// The installed chart version, with the commit of a folder.
     pub version: Option<Box<str>>,
     /// The cause of a problem.
@@ -59,32 +62,46 @@ pub(super) struct Cell {
 }
 
 impl Cell {
+    /// Returns the state with its cause, such as `Behind: Held`.
+    pub fn label(&self) -> String {
+        let state = self
+            .state
+            .map(|it| if it == WorkloadState::NotConfirmed { "Not confirmed" } else { it.as_str() });
+        match (state, self.cause) {
+            (None, cause) => cause.to_owned(),
+            (Some(state), "") => state.to_owned(),
+            (Some(state), cause) => format!("{state}: {cause}"),
+        }
+    }
+
     /// Returns what the status of a binding says about a Target that the reader may not see.
     pub fn of_binding(binding: &CachedReleaseBinding) -> Self {
         let message = refusal(binding);
         let is_accepted = condition::is_true(&binding.conditions(), accepted::TYPE);
-        let word = if is_accepted {
+        let cause = if is_accepted {
             ACCEPTED
         } else if message.is_some() {
             "Not accepted"
         } else {
             "Bound"
         };
-        Self { phase: Phase::Idle, word, version: None, message }
+        Self { state: None, phase: Phase::Idle, cause, version: None, message }
     }
 }
 
 /// The cells of a Target, each with its Release.
 #[derive(Default)]
-pub(super) struct Row(pub Box<[(ObjectName, Cell)]>);
+pub struct Row(pub Box<[(ObjectName, Cell)]>);
 
 impl Row {
+    /// Returns the cell of a Release.
     pub fn get(&self, release: &ObjectName) -> Option<&Cell> {
         self.0.iter().find(|(name, _)| name == release).map(|(_, cell)| cell)
     }
 }
 
 impl<'s> Grid<'s> {
+    /// Prepares the Releases of `snapshot`. The cells are computed on demand.
     pub fn new(snapshot: &'s Snapshot, now: Timestamp) -> Self {
         let column = |release: &'s CachedRelease| {
             // It may be in another namespace, which is only read on demand.
@@ -96,6 +113,7 @@ impl<'s> Grid<'s> {
                 content: version.map(|version| release.content.id(version)),
                 version: version.map(|version| label(&version.chart_version, commit.as_deref())),
                 commit,
+                has_stages: release.rollout.as_ref().is_some_and(|it| it.stages.is_ok()),
                 is_built: release.commit.is_some(),
             }
         };
@@ -111,10 +129,10 @@ impl<'s> Grid<'s> {
     /// Returns the cells of a Target by Release.
     pub fn row(&self, target: &ObjectName) -> Row {
         let Some(target) = self.snapshot.cache.targets.get(target) else { return Row::default() };
-        let deliveries = solar_fleet::deliveries(self.snapshot, target, self.now);
+        let deliveries = self.snapshot.deliveries(target, self.now);
         let mut cells: BTreeMap<_, _> =
             deliveries.iter().map(|it| (it.release.clone(), self.cell(target, it))).collect();
-        for (release, reason) in target.holds.iter().filter(|(_, reason)| may_run(*reason)) {
+        for (release, reason) in target.holds.iter().filter(|(_, reason)| reason.need().is_some()) {
             cells.entry(release.clone()).or_insert_with(|| self.unbound_cell(target, release, *reason));
         }
         Row(cells.into_iter().collect())
@@ -125,7 +143,7 @@ impl<'s> Grid<'s> {
         let cache = &self.snapshot.cache;
         let mut targets: BTreeSet<_> =
             cache.release_bindings.by(&IndexKey::Release(release.clone())).map(|it| &it.target).collect();
-        for reason in HoldReason::ALL.into_iter().filter(|it| may_run(*it)) {
+        for reason in HoldReason::ALL.into_iter().filter(|it| it.need().is_some()) {
             targets.extend(cache.targets.by(&IndexKey::holds(reason, release)).map(|it| &it.meta.name));
         }
         targets
@@ -137,14 +155,14 @@ impl<'s> Grid<'s> {
         let report =
             self.snapshot.cache.reports.get(&target.meta.name).and_then(|it| it.of_target(target).ok());
         let chart = report.and_then(|it| it.releases.iter().find(|chart| Some(&*chart.name) == name));
-        let (phase, word) = match reason {
+        let (phase, cause) = match reason {
             HoldReason::RemovalDelay => (Phase::Failed, "About to be removed"),
             _ if reason.awaits_confirmation() => (Phase::Idle, "Runs until its removal is confirmed"),
             _ => (Phase::Idle, "Runs unbound"),
         };
         let item = target.status.get().held.into_iter().find(|it| it.release == release.to_string());
         let version = chart.and_then(|it| self.version(target, release, it, None));
-        Cell { phase, word, version, message: item.and_then(|it| it.message) }
+        Cell { state: None, phase, cause, version, message: item.and_then(|it| it.message) }
     }
 
     /// Returns the version in `chart`, the entry of `release` in the report, with its commit if that is certain.
@@ -189,7 +207,8 @@ impl<'s> Grid<'s> {
         let is_refused = matches!(delivery.state, State::Refused(_));
         let chart = report.filter(|_| !is_refused).and_then(|report| report.releases.iter().find(is_own));
         let wanted = column.and_then(|column| column.content.as_deref());
-        let (phase, word) = describe(delivery, wanted, chart.and_then(problem));
+        let has_stages = column.is_some_and(|it| it.has_stages);
+        let (state, phase, cause) = describe(delivery, wanted, has_stages, chart.and_then(problem));
         let message = match &delivery.state {
             State::Refused(why)
             | State::Blocked(why)
@@ -200,8 +219,9 @@ impl<'s> Grid<'s> {
             _ => chart.and_then(|chart| chart.message.as_deref()),
         };
         Cell {
+            state,
             phase,
-            word,
+            cause,
             version: chart.and_then(|it| self.version(target, &delivery.release, it, Some(delivery))),
             message: message.map(str::to_owned),
         }
@@ -214,11 +234,6 @@ fn label(version: &str, commit: Option<&str>) -> Box<str> {
     commit.map_or_else(|| version.into(), |commit| format!("{base} ({commit})").into())
 }
 
-/// Returns whether an unbound Release with this hold still has its workload.
-fn may_run(reason: HoldReason) -> bool {
-    !matches!(reason, HoldReason::NotAccepted | HoldReason::Leaving)
-}
-
 /// Returns the word for the problem of a chart in a report.
 fn problem(chart: &Chart) -> Option<&'static str> {
     if chart.is_unhealthy() {
@@ -228,45 +243,51 @@ fn problem(chart: &Chart) -> Option<&'static str> {
     }
 }
 
-/// Returns how far the content with the id `wanted` has come. `problem` only chooses the word for a failure.
+/// Returns the state of a workload against the content with the id `wanted`, how much it matters, and its cause. `problem` is the word
+/// for a problem in the report.
 fn describe(
     delivery: &Delivery,
     wanted: Option<&str>,
+    has_stages: bool,
     problem: Option<&'static str>,
-) -> (Phase, &'static str) {
+) -> (Option<WorkloadState>, Phase, &'static str) {
+    use WorkloadState::{Behind, Current, Failed, NotConfirmed, Silent, Updating};
     if delivery.content.is_none() && delivery.state == State::Rendered {
         // The reader may not see the RenderTasks, which say what the Target has. Its report still shows a problem.
-        return problem.map_or((Phase::Idle, ACCEPTED), |problem| (Phase::Failed, problem));
+        return problem
+            .map_or((None, Phase::Idle, ACCEPTED), |problem| (Some(Failed), Phase::Failed, problem));
     }
-    match (delivery.towards(wanted), problem) {
-        (State::Refused(_), _) => (Phase::Idle, "Not accepted"),
-        (State::Suspended, _) => (Phase::Idle, "Suspended"),
-        (State::Failed(_), Some(problem)) => (Phase::Failed, problem),
-        (State::Obstructed(_), Some(problem)) if delivery.seen.is_tried => (Phase::Failed, problem),
-        (State::Blocked(_) | State::Stopped(_), _) => (Phase::Failed, HELD),
-        (State::Failed(_) | State::Obstructed(_), _) => (Phase::Failed, "Blocked"),
-        (State::Waiting(_), _) => (Phase::Updating, "Waiting"),
-        (State::Installed, _) => match delivery.seen.checks {
-            Checks::Unreported => (Phase::Ready, "Installed; health is not reported"),
-            Checks::Nothing => (Phase::Ready, "Installed; nothing checked"),
-            Checks::Workloads => (Phase::Ready, INSTALLED),
+    let Some(state) = WorkloadState::of(delivery, wanted, has_stages) else {
+        return (None, Phase::Idle, "Not accepted");
+    };
+    let (phase, cause) = match (state, &delivery.state) {
+        (Failed, State::Obstructed(_)) => {
+            (Phase::Failed, problem.filter(|_| delivery.seen.is_tried).unwrap_or("Blocked"))
+        }
+        (Failed, _) => (Phase::Failed, problem.filter(|it| *it != Failed.as_str()).unwrap_or_default()),
+        (Silent, _) => (Phase::Silent, ""),
+        (Behind, State::Blocked(_) | State::Stopped(_)) => (Phase::Failed, HELD),
+        (Behind, State::Suspended) => (Phase::Idle, "Suspended"),
+        (Behind, State::Waiting(_)) => (Phase::Idle, "Waiting"),
+        // The reader may not see the ComponentVersion, so the workload may well be current.
+        (Behind, _) if wanted.is_none() => return (None, Phase::Idle, "Wanted version unknown"),
+        (Behind | NotConfirmed, _) => (Phase::Idle, ""),
+        (Updating, State::Waiting(_)) => (Phase::Updating, "Waiting"),
+        (Updating, State::Unhealthy(_)) => (Phase::Updating, problem.unwrap_or(UNHEALTHY)),
+        (Updating, State::Degraded(_)) => (Phase::Updating, Health::DEGRADED),
+        (Updating, _) => (Phase::Updating, ""),
+        (Current, _) => match delivery.seen.checks {
+            Checks::Unreported => (Phase::Ready, "health is not reported"),
+            Checks::Nothing => (Phase::Ready, "nothing checked"),
+            Checks::Workloads => (Phase::Ready, ""),
         },
-        (State::Unhealthy(_), problem) => (Phase::Updating, problem.unwrap_or(UNHEALTHY)),
-        (State::Degraded(_), _) => (Phase::Updating, Health::DEGRADED),
-        (State::Installing, _) => (Phase::Updating, "Installing"),
-        (State::Rendered, _) => (Phase::Idle, "Rendered, no report"),
-        (State::Rendering, _) if !matches!(delivery.contact, Contact::Lost(_)) => match wanted {
-            None => (Phase::Idle, "Wanted version unknown"),
-            Some(_) if delivery.is_pushed => (Phase::Updating, "Behind"),
-            Some(_) => (Phase::Updating, "Pending"),
-        },
-        (State::Rendering | State::Silent(_), _) => (Phase::Silent, "Silent"),
-    }
+    };
+    (Some(state), phase, cause)
 }
 
 #[cfg(test)]
 mod tests {
-    use solar_core::delivery::Seen;
+    use solar_core::delivery::{Contact, Seen};
 
     use super::*;
 
@@ -274,15 +295,21 @@ mod tests {
     fn only_the_wanted_content_counts_as_installed() {
         let why = || "why".into();
         for (state, is_pushed, wanted, reported, expected) in [
-            (State::Installed, true, Some("new"), None, (Phase::Ready, "Installed")),
-            (State::Installed, true, Some("newer"), None, (Phase::Updating, "Behind")),
+            (State::Installed, true, Some("new"), None, (Phase::Ready, "Current")),
+            (State::Installed, true, Some("newer"), None, (Phase::Idle, "Behind")),
             (State::Installed, true, None, None, (Phase::Idle, "Wanted version unknown")),
-            (State::Rendering, false, Some("new"), None, (Phase::Updating, "Pending")),
-            (State::Failed(why()), true, Some("new"), Some("Edited"), (Phase::Failed, "Edited")),
-            (State::Failed(why()), true, Some("new"), None, (Phase::Failed, "Blocked")),
-            (State::Unhealthy(why()), true, Some("new"), Some(UNHEALTHY), (Phase::Updating, "Unhealthy")),
-            (State::Failed(why()), true, Some("new"), Some(UNHEALTHY), (Phase::Failed, "Unhealthy")),
-            (State::Stopped(why()), false, Some("newer"), None, (Phase::Failed, "Held")),
+            (State::Rendering, false, Some("new"), None, (Phase::Updating, "Updating")),
+            (State::Failed(why()), true, Some("new"), Some("Edited"), (Phase::Failed, "Failed: Edited")),
+            (State::Failed(why()), true, Some("new"), None, (Phase::Failed, "Failed")),
+            (
+                State::Unhealthy(why()),
+                true,
+                Some("new"),
+                Some(UNHEALTHY),
+                (Phase::Updating, "Updating: Unhealthy"),
+            ),
+            (State::Failed(why()), true, Some("new"), Some(UNHEALTHY), (Phase::Failed, "Failed: Unhealthy")),
+            (State::Stopped(why()), false, Some("newer"), None, (Phase::Failed, "Behind: Held")),
             (State::Refused(why()), false, Some("newer"), None, (Phase::Idle, "Not accepted")),
         ] {
             let (release, content) = (ObjectName::new("fleet", "web"), Some("new".into()));
@@ -298,7 +325,9 @@ mod tests {
                 seen: Seen { checks: Checks::Workloads, ..Seen::default() },
                 report: None,
             };
-            assert_eq!(describe(&delivery, wanted, reported), expected, "{delivery:?}");
+            let (state, phase, cause) = describe(&delivery, wanted, true, reported);
+            let label = Cell { state, phase, cause, version: None, message: None }.label();
+            assert_eq!((phase, &*label), expected, "{delivery:?}");
         }
     }
 }

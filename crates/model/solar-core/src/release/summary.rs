@@ -1,0 +1,57 @@
+//! `status.summary`: a Release in a few words.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::conditions::{rolled_out, summary};
+use solar_api::{ReleaseSummary, WorkloadCounts};
+
+use crate::delivery::WorkloadState;
+use crate::reporting::condition;
+
+/// Returns the summary, or `None` if it would say nothing. No part of it looks healthy while a workload fails.
+pub(super) fn of(
+    conditions: &[Condition],
+    workloads: Option<WorkloadCounts>,
+    is_paused: bool,
+) -> Option<ReleaseSummary> {
+    let unready = condition::find(conditions, summary::READY).filter(|it| it.status != "True");
+    let reason = unready.map(|it| &*it.reason).or(is_paused.then_some(rolled_out::PAUSED));
+    let states = || workloads.into_iter().flat_map(WorkloadState::present);
+    let total: usize = states().map(|(_, count)| count).sum();
+    let summary = ReleaseSummary {
+        state: states().next().map(|(worst, _)| worst.as_str().to_owned()),
+        progress: workloads.map(|counts| format!("{}/{total}", counts.current)),
+        workloads,
+        reason: reason.map(str::to_owned),
+    };
+    (summary != ReleaseSummary::default()).then_some(summary)
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+
+    use super::*;
+    use crate::reporting::condition::Wanted;
+
+    #[test]
+    fn it_has_the_worst_workload_and_what_the_change_waits_for() {
+        let counts =
+            |current, behind, failed| Some(WorkloadCounts { current, behind, failed, ..Default::default() });
+        for (reason, workloads, is_paused, expected) in [
+            (None, None, false, ""),
+            (None, counts(2, 0, 0), false, "Current 2/2"),
+            (None, counts(2, 0, 0), true, "Current 2/2 Paused"),
+            (None, counts(0, 0, 3), false, "Failed 0/3"),
+            (Some("Withdrawn"), counts(0, 2, 0), true, "Behind 0/2 Withdrawn"),
+            (Some("BudgetExceeded"), counts(1, 2, 1), false, "Failed 1/4 BudgetExceeded"),
+            (Some("NotFound"), None, false, "NotFound"),
+        ] {
+            let ready = reason.map_or(Wanted::yes("Ready", "Ready", ""), |it| Wanted::no("Ready", it, ""));
+            let mut conditions = Vec::new();
+            condition::set(&mut conditions, &ready, 1, Timestamp::UNIX_EPOCH);
+            let found = of(&conditions, workloads, is_paused).unwrap_or_default();
+            let words: Vec<_> = [found.state, found.progress, found.reason].into_iter().flatten().collect();
+            assert_eq!(words.join(" "), expected);
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! `status NAME`: the clusters of a Release, or the Releases of a Target, each with what it runs.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use kube::Client;
+use serde::Serialize;
+use solar_api::WorkloadCounts;
+use solar_core::delivery::WorkloadState;
+use solar_core::naming::object::ObjectName;
+use solar_core::store::table::IndexKey;
+use solar_explain::grid::{Cell, Grid};
+use solar_explain::{DELIVERIES, Gap, Object, Snapshot, escape, names};
+use solar_fleet::Source;
+use solar_terminal::{self as terminal, Color, Output, Terminal, table};
+
+use super::releases::{Line, color};
+
+/// One Release on one Target, in JSON.
+#[derive(Serialize)]
+struct Workload<'a> {
+    release: String,
+    target: String,
+    state: Option<&'static str>,
+    cause: &'static str,
+    runs: Option<&'a str>,
+    wants: Option<&'a str>,
+    message: Option<&'a str>,
+}
+
+/// Returns the output for the object `name`. `namespace` limits what is read.
+pub(super) async fn show(
+    name: &str,
+    namespace: Option<&str>,
+    output: Output,
+    (client, url): (&Client, &str),
+    now: Timestamp,
+) -> Result<String, String> {
+    let mut source = Source::new(client.clone(), namespace);
+    source.list(DELIVERIES, |_, _| ()).await;
+    let is_forbidden = matches!(source.snapshot().listing("Release"), Some(Err(Gap::Forbidden(_))));
+    // A team may only read its own namespace.
+    if let Some(own) = name.rsplit('/').nth(1).filter(|_| is_forbidden && namespace.is_none()) {
+        source = Source::new(client.clone(), Some(own));
+        source.list(DELIVERIES, |_, _| ()).await;
+    }
+    if let Some(Err(gap)) = source.snapshot().listing("Release") {
+        return Err(super::refused(gap, "Release", namespace, url));
+    }
+    source.check(now).await;
+    let snapshot = source.into_snapshot();
+    let object = names::release_or_target(&snapshot.cache, name)?;
+    Ok(print(&snapshot, &object, output, Terminal::of_stdout(), now))
+}
+
+/// Returns the cells of `object` by the name of their Target or their Release.
+fn cells(snapshot: &Snapshot, grid: &Grid<'_>, Object { kind, name }: &Object) -> Vec<(ObjectName, Cell)> {
+    if *kind == "Target" {
+        return grid.row(name).0.into_vec();
+    }
+    let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(name.clone()));
+    // Of a Target that the reader does not see, only the binding is known.
+    let mut cells: BTreeMap<_, _> = bindings.map(|it| (it.target.clone(), Cell::of_binding(it))).collect();
+    cells.extend(
+        grid.targets_of(name)
+            .into_iter()
+            .filter_map(|it| Some((it.clone(), grid.row(it).get(name)?.clone()))),
+    );
+    cells.into_iter().collect()
+}
+
+fn print(snapshot: &Snapshot, object: &Object, output: Output, terminal: Terminal, now: Timestamp) -> String {
+    let (grid, is_target) = (Grid::new(snapshot, now), object.kind == "Target");
+    let mut cells = cells(snapshot, &grid, object);
+    cells.sort_by_key(|(_, cell)| cell.state);
+    if output == Output::Json {
+        let all = cells.iter().map(|(other, cell)| {
+            let (release, target) = if is_target { (other, &object.name) } else { (&object.name, other) };
+            Workload {
+                release: release.to_string(),
+                target: target.to_string(),
+                state: cell.state.map(WorkloadState::as_str),
+                cause: cell.cause,
+                runs: cell.version.as_deref(),
+                wants: grid.wanted(release),
+                message: cell.message.as_deref(),
+            }
+        });
+        let all =
+            serde_json::json!({ "workloads": all.collect::<Vec<_>>(), "warnings": snapshot.warnings() });
+        return escape::lines(&format!("{all:#}"));
+    }
+    let mut counts = WorkloadCounts::default();
+    for state in cells.iter().filter_map(|(_, cell)| cell.state) {
+        *state.in_counts(&mut counts) += 1;
+    }
+    let release = snapshot.cache.releases.get(&object.name).filter(|_| !is_target);
+    let wants = release
+        .and_then(|it| grid.wanted(&it.meta.name))
+        .map(|it| format!(" wants {it}"))
+        .unwrap_or_default();
+    let counts = if counts == WorkloadCounts::default() {
+        String::new()
+    } else {
+        format!(": {}", WorkloadState::describe(counts))
+    };
+    let mut lines = vec![format!("{object}{wants}{counts}")];
+    lines.extend(release.and_then(|it| Line::of(&grid, it).sentence()));
+    lines.extend(snapshot.warnings().into_iter().map(|it| format!("Warning: {it}")));
+    let heading = lines.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\n");
+    if cells.is_empty() {
+        return format!("{heading}\nNothing is bound to it.");
+    }
+    let row = |(other, cell): &(ObjectName, Cell)| {
+        let waits = snapshot
+            .cache
+            .releases
+            .get(other)
+            .filter(|_| is_target && cell.state == Some(WorkloadState::Behind));
+        let message = cell.message.clone().or_else(|| Line::of(&grid, waits?).sentence());
+        [
+            other.to_string().into(),
+            terminal::Cell::colored(cell.label(), cell.state.map_or(Color::Dim, color)),
+            cell.version.as_deref().unwrap_or("unknown").into(),
+            grid.wanted(other).filter(|_| is_target).unwrap_or_default().into(),
+            message.unwrap_or_default().into(),
+        ]
+    };
+    let titles = [if is_target { "RELEASE" } else { "TARGET" }, "STATE", "RUNS", "WANTS", "MESSAGE"]
+        .map(terminal::Cell::from);
+    format!(
+        "{heading}\n\n{}",
+        table(&[titles].into_iter().chain(cells.iter().map(row)).collect::<Vec<_>>(), terminal)
+    )
+}
