@@ -214,7 +214,7 @@ spec:
         - name: agent
           image: {image}
           imagePullPolicy: {pull_policy}
-          agent:
+          args:
             - {flags}
 {more_flags}          env:
             - name: {HEALTH_VARIABLE}
