@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use solar_api::names::{
-    RANGE_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
-    SOURCE_VARIANTS_ANNOTATION,
+    RANGE_ANNOTATION, SOURCE_CHANGE_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION,
+    SOURCE_SUBJECT_ANNOTATION, SOURCE_VARIANTS_ANNOTATION,
 };
 use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::release::{Answers, CachedRelease, Halt, Question};
+use solar_core::rollout::source::{self, Source};
 use solar_core::rollout::{self, Sample};
 
 use crate::actors::shared::app::App;
@@ -17,13 +18,9 @@ use crate::actors::shared::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Problem};
 use crate::adapters::memory::Reservation;
 
-/// The annotations of `build` that a revision keeps.
-const OF_BUILD: [&str; 4] = [
-    SOURCE_COMMIT_ANNOTATION,
-    SOURCE_SUBJECT_ANNOTATION,
-    SOURCE_REPOSITORY_ANNOTATION,
-    SOURCE_VARIANTS_ANNOTATION,
-];
+/// The annotations that a revision keeps if their commit has brought it.
+const OF_COMMIT: [&str; 3] =
+    [SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION];
 
 type Annotations = BTreeMap<String, String>;
 
@@ -109,7 +106,7 @@ async fn reserve(app: &App, release: &CachedRelease) -> Result<Reservation, Fail
     app.memory.reserve_values(&release.meta.name.namespace, release.content.memory).await.map_err(too_large)
 }
 
-/// Returns the revision of the current specs, and the annotations that name the commit and the range with which they came.
+/// Returns the revision of the current specs, and the annotations that say where they come from.
 async fn live(
     app: &App,
     release: &CachedRelease,
@@ -130,7 +127,12 @@ async fn live(
             |key: &&str| Some(((*key).to_owned(), whole.metadata.annotations.as_ref()?.get(*key)?.clone()));
         let range = whole.spec.chart.as_ref().filter(|it| *it.version != *version.tag);
         let range = range.map(|it| (RANGE_ANNOTATION.to_owned(), it.version.clone()));
-        Ok((spec, OF_BUILD.iter().filter_map(recorded).chain(range).collect()))
+        let source = source::of_new(&app.cache.read(), release, version);
+        let change =
+            source.and_then(Source::change).map(|it| (SOURCE_CHANGE_ANNOTATION.to_owned(), it.to_owned()));
+        let commit = OF_COMMIT.iter().filter(|_| source == Some(Source::Commit));
+        let kept = commit.chain([&SOURCE_VARIANTS_ANNOTATION]).filter_map(recorded);
+        Ok((spec, kept.chain(range).chain(change).collect()))
     } else {
         Err(Failure::Halt(Halt::Storing(wanted)))
     }

@@ -36,6 +36,34 @@ fn a_commit_to_one_folder_writes_only_its_release_and_the_record() {
 }
 
 #[test]
+fn a_changed_release_names_its_commit_until_it_is_patched() {
+    for team in Team::on_both("source") {
+        let named = |name| {
+            let release: solar_api::Release = serde_json::from_value(team.get("Release", name)).unwrap();
+            solar_core::release::CachedRelease::from(&release).commit.map(String::from)
+        };
+        let spec = "targetNamespace: apps, defaults: Safe, helm: {timeout: 1m}, overrides: [{targetSelector: {matchLabels: {a: b}}, values: {b: 1}}]";
+        team.release("web", &format!("{spec}, values: {{a: 1, gone: null, half: 0.5, whole: 1.0}}"));
+        team.release("db", "");
+        let first = team.repository.commit("Add both");
+        team.apply("").writes(&["db", "web"]);
+        assert_eq!(named("web").as_ref(), Some(&first));
+
+        team.release("web", &format!("{spec}, values: {{a: 2}}"));
+        let second = team.repository.commit(&"ü".repeat(300));
+        team.apply("").writes(&["web"]);
+        assert_eq!([named("db"), named("web")], [Some(first), Some(second.clone())]);
+        let annotations = team.get("Release", "web")["metadata"]["annotations"].take();
+        assert_eq!(annotations[solar_api::names::SOURCE_SUBJECT_ANNOTATION], "ü".repeat(200));
+
+        team.patch("web", "spec: {values: {a: 3}}");
+        assert_eq!(named("web"), None);
+        team.apply("--overwrite").writes(&["web"]);
+        assert_eq!(named("web"), Some(second));
+    }
+}
+
+#[test]
 fn an_unrelated_commit_keeps_a_hotfix_and_warns_until_overwrite() {
     for team in Team::on_both("hotfix") {
         team.release("web", "values: {image: a, debug: true}");

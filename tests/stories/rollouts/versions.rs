@@ -429,6 +429,35 @@ fn the_grid_and_status_never_show_a_commit_as_installed_before_it_is() {
     });
 }
 
+/// Returns what `rollout` prints for a `line`.
+async fn printed(sim: &Simulation, line: &str) -> Result<String, String> {
+    let words = ["solar-controller", "rollout"].into_iter().chain(line.split(' '));
+    let Command::Rollout(command) = Cli::parse_from(words).command else { unreachable!() };
+    let mut said = String::new();
+    rollout::execute_with(&command, &sim.client, &sim.running.app.clock, |it| said.push_str(it)).await?;
+    pass(MOMENT).await;
+    Ok(said)
+}
+
+#[test]
+fn a_patch_and_a_range_say_so_and_borrow_no_commit() {
+    on_paused_time(|| async {
+        let sim = following(json!({})).await;
+        let annotations =
+            json!({ SOURCE_COMMIT_ANNOTATION: "a".repeat(40), SOURCE_SUBJECT_ANNOTATION: "Grow" });
+        let change = json!({ "metadata": { "annotations": annotations }, "spec": replicas(2) });
+        sim.patch("releases", "fleet", "web", change).await;
+        pass(MOMENT).await;
+        user(&sim).chart("1.1.0", "").await;
+        pass(SCAN).await;
+        edit(&sim, replicas(3)).await;
+        let history = printed(&sim, "history fleet/web").await.unwrap();
+        let causes = ["aaaaaaaaaa Grow", "picked by the version range", "patched outside git"];
+        let last: Vec<_> = history.lines().skip(2).collect();
+        assert!(last.len() == 3 && last.iter().zip(causes).all(|(line, it)| line.ends_with(it)), "{history}");
+    });
+}
+
 #[test]
 fn an_undo_leaves_the_content_of_a_release_from_apply_to_git() {
     on_paused_time(|| async {

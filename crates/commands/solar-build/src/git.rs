@@ -6,12 +6,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
+use solar_core::rollout::source::MAX_SUBJECT;
 use solar_process::git;
 
 use crate::programs::Programs;
-
-/// The most characters of a commit's subject that are recorded.
-const MAX_SUBJECT: usize = 200;
 
 /// The state of a checkout's files when a build starts.
 pub(crate) struct WorkTree {

@@ -14,7 +14,7 @@ use solar_core::reporting::wording::counted;
 use solar_core::rollout::{self, id_in};
 use solar_core::store::table::IndexKey;
 use solar_explain::phase::Phase;
-use solar_explain::{Snapshot, escape};
+use solar_explain::{Snapshot, commits, escape};
 use solar_fleet::Source;
 use solar_rollout::diff::{self, Difference, Settings};
 use solar_rollout::{Order, Role, compared, stored};
@@ -158,7 +158,10 @@ pub(super) fn list(
                 tr {
                     th scope="row" { code { (id) } } td { (role(state, id)) } td { (text(&it.version.meta.name.to_string())) }
                     td { (parts::time(Timestamp::from_second(it.created).unwrap_or(now), now)) }
-                    td { (text(it.change_cause.as_deref().unwrap_or_default())) }
+                    td {
+                        @if it.source.is_some() { (text(&commits::describe(it))) @if it.change_cause.is_some() { "; " } }
+                        (text(it.change_cause.as_deref().unwrap_or_default()))
+                    }
                     td { @if id != state.revision { a href={ (Filter::default().link("from", id)) "#changes" } { "Changes since" } } }
                     td { @if id != state.revision && grade == Grade::Acts {
                         (action::button(release, &state.revision, &Order::Undo { to: Some(id.to_owned()), now: false }))

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use solar_core::rollout::source::MAX_SUBJECT;
 use solar_process::git::{self, Git};
 use solar_process::{Failure, without_credentials};
 
@@ -77,9 +78,16 @@ impl Checkout {
         Ok(paths.map(|it| self.top.join(OsStr::from_bytes(it))).collect())
     }
 
-    /// Returns the host and the path of the remote `origin`.
-    pub(crate) async fn repository(&self) -> Result<Option<String>, String> {
-        Ok(self.ask(Git::origin).await?.as_deref().and_then(repository))
+    /// Returns the address of the remote `origin`, without credentials.
+    pub(crate) async fn address(&self) -> Result<Option<String>, String> {
+        self.ask(Git::origin).await
+    }
+
+    /// Returns the start of the subject of `commit`.
+    pub(crate) async fn subject(&self, commit: &str) -> Result<String, String> {
+        let log = ["log", "-1", "--no-show-signature", "--format=%s", commit, "--"];
+        let subject = self.ask(async |git| git.ask(&log).await).await?.unwrap_or_default();
+        Ok(subject.chars().take(MAX_SUBJECT).collect())
     }
 
     /// Returns the commits that are reverted after `base`, up to HEAD.
@@ -92,7 +100,7 @@ impl Checkout {
 }
 
 /// Returns the same text for the addresses with SSH and with HTTPS of one repository.
-fn repository(remote: &str) -> Option<String> {
+pub(crate) fn repository(remote: &str) -> Option<String> {
     let address = git::public_address(remote)?.to_lowercase();
     let (host, path) = match address.split_once("://") {
         Some((_, rest)) => rest.split_once('/')?,

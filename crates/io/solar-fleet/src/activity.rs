@@ -12,7 +12,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use solar_api::ReleaseRevision;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
-use solar_core::rollout::{change_cause, id_in};
+use solar_core::rollout::{change_cause, id_in, source};
 
 use crate::Problem;
 
@@ -113,8 +113,10 @@ fn of_revision(revision: &ReleaseRevision) -> Option<Entry> {
         let subject = annotations.get(SOURCE_SUBJECT_ANNOTATION).map_or("", String::as_str);
         format!("commit {} {subject}", commit.chars().take(7).collect::<String>())
     });
+    let change = source::Source::of(&revision.metadata).and_then(source::Source::words).map(str::to_owned);
     let own = format!("Revision {} has version {version}", id_in(revision.metadata.name.as_deref()?));
-    let parts: Vec<_> = [own].into_iter().chain(commit).chain(change_cause(&revision.metadata)).collect();
+    let parts: Vec<_> =
+        [own].into_iter().chain(commit).chain(change).chain(change_cause(&revision.metadata)).collect();
     Some(Entry {
         time: revision.creation_timestamp()?.0,
         kind: "Release".to_owned(),

@@ -1,36 +1,43 @@
-//! The commits behind Releases from folders. All builds of a folder report the same version, so people are shown these.
+//! The commits behind Releases and their revisions. People work in these, and all builds of a folder report the same version.
 
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
+use solar_core::rollout::source::{DIRTY, Source};
+use solar_core::rollout::{self, CachedRevision};
 use solar_core::store::cache::Cache;
-use solar_core::{discovery, rollout};
 
-fn is_build(version: &str) -> bool {
-    discovery::version(version).is_some_and(|it| discovery::names_content(&it))
-}
-
-/// Returns the abbreviated `commit`, if it is a hash and `version` comes from a folder.
-fn short(version: &str, commit: &str) -> Option<String> {
-    let (hash, suffix) = commit.strip_suffix("-dirty").map_or((commit, ""), |hash| (hash, "-dirty"));
-    let is_valid = is_build(version) && hash.bytes().all(|it| it.is_ascii_hexdigit());
+/// Returns the abbreviated `commit`, if it is a hash.
+pub fn short(commit: &str) -> Option<String> {
+    let (hash, suffix) = commit.strip_suffix(DIRTY).map_or((commit, ""), |hash| (hash, DIRTY));
+    let is_valid = hash.bytes().all(|it| it.is_ascii_hexdigit());
     hash.get(..7).filter(|_| is_valid).map(|start| format!("{start}{suffix}"))
 }
 
 /// Returns the commit that has introduced the ReleaseRevision `name`.
 pub fn of_revision(cache: &Cache, name: &ObjectName) -> Option<String> {
-    let revision = rollout::find(cache, name)?;
-    short(revision.chosen.as_deref()?, revision.commit.as_deref()?)
+    short(rollout::find(cache, name)?.commit.as_deref()?)
 }
 
-/// Returns the commit of the current content of `release`, once its chart was found.
+/// Returns the commit of `revision` with its subject, or else its version and what has brought it. The text is not escaped.
+pub fn describe(revision: &CachedRevision) -> String {
+    let (name, detail) = if let Some(commit) = revision.commit.as_deref().and_then(short) {
+        (commit, revision.subject.as_deref().map(str::to_owned))
+    } else {
+        let version = revision.chosen.as_deref().unwrap_or(&revision.version.chart_version);
+        let base = version.split("+content.").next().unwrap_or(version);
+        (format!("version {base}"), revision.source.and_then(Source::words).map(|it| format!("({it})")))
+    };
+    format!("{name} {}", detail.unwrap_or_default()).trim_end().to_owned()
+}
+
+/// Returns the commit of the current content of `release`, once its version was found.
 pub fn wanted(cache: &Cache, release: &CachedRelease) -> Option<String> {
-    let asked = &release.chart.as_ref()?.source.version;
     let version = cache.component_versions.get(release.version()?)?;
     if release.rollout.is_some() {
         // After an undo, the Release itself still names the undone commit.
         of_revision(cache, &rollout::name(&release.meta.name, &release.content.id(version)))
     } else {
-        short(asked, release.commit.as_deref()?)
+        short(release.commit.as_deref()?)
     }
 }
 
@@ -39,16 +46,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_hash_of_a_folders_commit_is_shown() {
-        let build = "1.0.0+content.0123456789abcdef";
-        for (version, commit, expected) in [
-            (build, "abcdef012345", Some("abcdef0")),
-            (build, "abcdef012345-dirty", Some("abcdef0-dirty")),
-            (build, "<b>bold</b>", None),
-            (build, "", None),
-            ("6.7.1", "abcdef012345", None),
+    fn only_a_hash_is_shown_as_a_commit() {
+        for (commit, expected) in [
+            ("abcdef012345", Some("abcdef0")),
+            ("abcdef012345-dirty", Some("abcdef0-dirty")),
+            ("<b>bold</b>", None),
+            ("", None),
         ] {
-            assert_eq!(short(version, commit).as_deref(), expected, "{version} {commit}");
+            assert_eq!(short(commit).as_deref(), expected, "{commit}");
         }
     }
 }

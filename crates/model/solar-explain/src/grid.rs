@@ -114,7 +114,7 @@ impl<'s> Grid<'s> {
                 version: version.map(|version| label(&version.chart_version, commit.as_deref())),
                 commit,
                 has_stages: release.rollout.as_ref().is_some_and(|it| it.stages.is_ok()),
-                is_built: release.commit.is_some(),
+                is_built: release.commit.is_some() || release.is_as_committed.is_some(),
             }
         };
         let columns = snapshot.cache.releases.iter().map(|it| (&it.meta.name, column(it))).collect();
@@ -230,7 +230,7 @@ impl<'s> Grid<'s> {
 
 /// Returns a version as it is shown. The commit of a folder replaces the hash of its content.
 fn label(version: &str, commit: Option<&str>) -> Box<str> {
-    let base = version.split('+').next().unwrap_or(version);
+    let base = version.split("+content.").next().unwrap_or(version);
     commit.map_or_else(|| version.into(), |commit| format!("{base} ({commit})").into())
 }
 

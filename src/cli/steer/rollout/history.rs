@@ -10,6 +10,7 @@ use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, S
 use solar_api::{CheckRecord, Expedite, ReleaseRevision, RolloutStatus};
 use solar_core::reporting::condition::{MAX_NOTE, fit_text};
 use solar_core::rollout;
+use solar_core::rollout::source::Source;
 use solar_explain::escape;
 use solar_fleet::Authors;
 use solar_rollout::{Role, Subject};
@@ -41,6 +42,8 @@ struct Entry<'a> {
     change_cause: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     source: Option<Origin<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    brought_by: Option<Source>,
     /// The Targets that have it.
     targets: i32,
     /// The Targets that are still getting it.
@@ -52,7 +55,7 @@ struct Entry<'a> {
     expedited: Option<&'a Expedite>,
 }
 
-/// The commit with which `build` has brought a revision.
+/// The commit that has brought a revision.
 #[derive(Serialize)]
 struct Origin<'a> {
     commit: &'a str,
@@ -113,6 +116,7 @@ impl<'a> Entry<'a> {
             created: revision.creation_timestamp().map(|time| time.0),
             change_cause: rollout::change_cause(&revision.metadata),
             source: Origin::of(revision),
+            brought_by: Source::of(&revision.metadata),
             version: revision.spec.chart.as_ref().map(|chart| &*chart.version),
             targets: count.map_or(0, |it| it.targets) - pending,
             pending,
@@ -159,8 +163,9 @@ pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) 
             Some(by) => format!("expedited by {by} (claimed): {reason}"),
             None => format!("expedited: {reason}"),
         });
+        let change = it.brought_by.and_then(Source::words).map(str::to_owned);
         let causes =
-            it.source.map(|source| source.summary()).into_iter().chain(it.change_cause).chain(urgency);
+            change.or_else(|| Some(it.source?.summary())).into_iter().chain(it.change_cause).chain(urgency);
         let (version, cause) =
             (it.version.unwrap_or(it.component_version), causes.collect::<Vec<_>>().join("; "));
         rows.push([it.revision, word(it.role), version, &age, &targets, &cause].map(Cell::from));

@@ -6,8 +6,9 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use kube::Client;
 use serde_json::{Value, json};
 use solar_api::names::{
-    APPLIED_ANNOTATION, LAST_APPLIED_ANNOTATION, SET_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_FILE_ANNOTATION,
-    SOURCE_FOLDER_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
+    APPLIED_ANNOTATION, LAST_APPLIED_ANNOTATION, SET_LABEL, SOURCE_COMMIT_ANNOTATION,
+    SOURCE_CONTENT_ANNOTATION, SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION,
+    SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
 };
 use solar_build::Object;
 
@@ -18,7 +19,8 @@ use crate::record::Key;
 /// The annotations that say where in the checkout a Release comes from.
 pub(super) const LOCATION: [&str; 2] = [SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION];
 /// The annotations that differ with each commit.
-const COMMIT: [&str; 3] = [SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION];
+pub(super) const COMMIT: [&str; 3] =
+    [SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION];
 /// The marks of `kubectl apply`. An object that keeps the label could be pruned by an old job.
 pub(super) const MARKS_OF_KUBECTL: [[&str; 3]; 2] = [
     ["metadata", "annotations", LAST_APPLIED_ANNOTATION],
@@ -53,7 +55,7 @@ impl Manifest {
 pub(super) fn without_notes(object: &Value) -> Value {
     let mut bare = object.clone();
     strip(&mut bare);
-    for key in COMMIT.into_iter().chain(LOCATION) {
+    for key in COMMIT.into_iter().chain(LOCATION).chain([SOURCE_CONTENT_ANNOTATION]) {
         fields::remove(&mut bare, &["metadata", "annotations", key]);
     }
     for field in ["labels", "annotations"] {

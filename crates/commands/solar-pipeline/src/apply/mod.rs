@@ -241,6 +241,9 @@ impl Job<'_> {
             if let Some(url) = survey.stored.get(key).and_then(|it| it["spec"]["chart"]["url"].as_str()) {
                 object.keep_address(url);
             }
+            if key.own_kind() == Some("Release") {
+                self.origin.annotate(&mut object.value);
+            }
         }
         Ok((manifests, survey))
     }

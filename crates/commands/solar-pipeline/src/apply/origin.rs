@@ -3,8 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
+use solar_core::rollout::source::DIRTY;
+
 use super::guard::Relation;
-use crate::git::Checkout;
+use super::manifest::COMMIT;
+use crate::fields;
+use crate::git::{self, Checkout};
 
 /// The checkout, the commit and the paths of a run.
 #[derive(Clone, Debug, Default)]
@@ -13,6 +18,10 @@ pub struct Origin {
     pub checkout: Option<Checkout>,
     /// Its HEAD.
     pub commit: Option<String>,
+    /// The start of that commit's subject.
+    pub subject: Option<String>,
+    /// The address of the remote `origin`, without credentials.
+    pub address: Option<String>,
     /// How the files differ from that commit, as a sentence.
     pub uncommitted: Option<String>,
     /// See [`Guard::repository`](crate::record::Guard::repository).
@@ -56,8 +65,27 @@ impl Origin {
             Some(file) => Some(format!("{} is uncommitted", shown(file))),
             None => checkout.has_edits().await?.then(|| "the checkout has uncommitted changes".to_owned()),
         };
-        let (commit, repository) = (checkout.resolve("HEAD").await?, checkout.repository().await?);
-        Ok(Self { checkout: Some(checkout), commit, uncommitted, repository, ..plain })
+        let (commit, address) = (checkout.resolve("HEAD").await?, checkout.address().await?);
+        let subject = match &commit {
+            Some(commit) => Some(checkout.subject(commit).await?),
+            None => None,
+        };
+        let repository = address.as_deref().and_then(git::repository);
+        Ok(Self { checkout: Some(checkout), commit, subject, address, uncommitted, repository, ..plain })
+    }
+
+    /// Names the commit in the manifest of a Release, if there is one.
+    pub(super) fn annotate(&self, release: &mut Value) {
+        let Some(commit) = &self.commit else { return };
+        let commit = format!("{commit}{}", if self.uncommitted.is_some() { DIRTY } else { "" });
+        for (key, text) in
+            COMMIT.into_iter().zip([Some(&commit), self.subject.as_ref(), self.address.as_ref()])
+        {
+            match text {
+                Some(text) => release["metadata"]["annotations"][key] = text.as_str().into(),
+                None => drop(fields::remove(release, &["metadata", "annotations", key])),
+            }
+        }
     }
 
     /// Returns the commit, if it has exactly these files.

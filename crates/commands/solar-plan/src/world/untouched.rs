@@ -64,7 +64,7 @@ impl Versioned {
     fn of(cache: &Cache, release: &CachedRelease) -> Self {
         let version = cache.component_versions.get(&release.content.component_version).cloned();
         // `build` gives each Release the new commit, which no Target reads.
-        Self(CachedRelease { commit: None, ..release.clone() }, version)
+        Self(CachedRelease { commit: None, is_as_committed: None, ..release.clone() }, version)
     }
 }
 

@@ -14,7 +14,7 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::{Meta, ObjectName, annotation, creation_time};
 use crate::render_task::{InstalledRelease, overlooks_kinds};
 use crate::rollout::variants::Variants;
-use crate::rollout::{CachedRollout, has_rollout, is_decided};
+use crate::rollout::{CachedRollout, has_rollout, is_decided, source};
 use crate::store::actor::ActorKind;
 use crate::store::interner::Interner;
 use crate::store::packed::Packed;
@@ -52,8 +52,10 @@ pub struct CachedRelease {
     pub accepted_restore: Option<Box<str>>,
     /// The revision that may remove all workloads, from its annotation.
     pub allowed_empty: Option<Box<str>>,
-    /// The commit that `build` has read last.
+    /// The commit that has written it last. `None` after a patch, and for a range without stages, which keeps no revision to compare.
     pub commit: Option<Box<str>>,
+    /// Whether it has the content of the commit in its annotations, if `apply` has recorded that.
+    pub is_as_committed: Option<bool>,
     /// The variants that `build` has found in its folder.
     pub variants: Variants,
     /// `spec.maxUninstalls` as text.
@@ -118,6 +120,9 @@ impl CachedRelease {
 
 impl From<&api::Release> for CachedRelease {
     fn from(release: &api::Release) -> Self {
+        let is_as_committed = source::is_as_committed(release);
+        let has_commit =
+            is_as_committed != Some(false) && (has_rollout(release) || !source::has_range(&release.spec));
         let release = &*release.with_defaults();
         let meta = Meta::of(&release.metadata);
         let spec = &release.spec;
@@ -147,7 +152,9 @@ impl From<&api::Release> for CachedRelease {
             cursor_copy: annotation(&release.metadata, api::names::ROLLOUT_ANNOTATION),
             accepted_restore: annotation(&release.metadata, api::names::ACCEPT_RESTORE_ANNOTATION),
             allowed_empty: annotation(&release.metadata, api::names::ALLOW_EMPTY_ANNOTATION),
-            commit: annotation(&release.metadata, api::names::SOURCE_COMMIT_ANNOTATION),
+            commit: annotation(&release.metadata, api::names::SOURCE_COMMIT_ANNOTATION)
+                .filter(|_| has_commit),
+            is_as_committed,
             variants: Variants::of(&release.metadata),
             max_uninstalls: spec.max_uninstalls.as_ref().map(|limit| match limit {
                 IntOrString::Int(count) => count.to_string().into(),

@@ -39,6 +39,7 @@ pub(crate) mod remnants;
 mod revision;
 mod roster;
 mod soak;
+pub mod source;
 mod stages;
 mod stalls;
 mod stored;

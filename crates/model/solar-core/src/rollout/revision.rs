@@ -7,6 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api as api;
 
 use super::leaves::Layers;
+use super::source::{MAX_SUBJECT, Source};
 use super::variants::Variants;
 use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
@@ -40,6 +41,12 @@ pub struct CachedRevision {
     pub change_cause: Option<String>,
     /// The commit that has introduced it.
     pub commit: Option<Box<str>>,
+    /// The start of that commit's subject.
+    pub subject: Option<Box<str>>,
+    /// What has brought it.
+    pub source: Option<Source>,
+    /// The range with which it was made.
+    pub(super) range: Option<Box<str>>,
     /// Its Release.
     pub release: ObjectName,
     /// The [id](Content::id) of its content.
@@ -68,6 +75,9 @@ impl CachedRevision {
             has_owner: true,
             change_cause: None,
             commit: release.commit.clone(),
+            subject: None,
+            source: None,
+            range: None,
             release: release.meta.name.clone(),
             id,
             content: release.content.clone(),
@@ -163,6 +173,10 @@ impl From<&api::ReleaseRevision> for CachedRevision {
             has_owner: revision.metadata.owner_references.as_ref().is_some_and(|owners| !owners.is_empty()),
             change_cause: change_cause(&revision.metadata),
             commit: annotation(&revision.metadata, api::names::SOURCE_COMMIT_ANNOTATION),
+            subject: annotation(&revision.metadata, api::names::SOURCE_SUBJECT_ANNOTATION)
+                .map(|it| fit_text(&it, MAX_SUBJECT).into()),
+            source: Source::of(&revision.metadata),
+            range: annotation(&revision.metadata, api::names::RANGE_ANNOTATION),
             release: meta.name.sibling(revision.spec.release_ref.name.as_str()),
             id: content.id(&version),
             chosen: revision.spec.chart.as_ref().map(|chart| chart.version.as_str().into()),

@@ -4,14 +4,15 @@
 mod tests;
 
 use serde_json::{Value, json};
-use solar_api::names::{APPLIED_ANNOTATION, SET_LABEL};
+use solar_api::names::{APPLIED_ANNOTATION, SET_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_CONTENT_ANNOTATION};
+use solar_core::rollout::source;
 
 use super::Flags;
 use super::difference::{Difference, PREDECESSORS, Stored};
 use super::manifest::{LOCATION, MARKS_OF_KUBECTL, Manifest};
 use crate::fields::{self, MANAGER, Path};
 use crate::orders::{self, Orders};
-use crate::record::Set;
+use crate::record::{Key, Set};
 use crate::stamp::{self, Stamp};
 
 /// What happens to an object.
@@ -51,6 +52,26 @@ fn set_field(object: &mut Value, path: &[String], value: Option<&Value>) {
     *path.iter().fold(object, |it, key| &mut it[key]) = value.cloned().unwrap_or_default();
 }
 
+fn with_defaults(key: &Key, object: &Value) -> Value {
+    let mut object = object.clone();
+    key.own_kind().into_iter().for_each(|kind| solar_build::check::add_defaults(kind, &mut object));
+    object
+}
+
+/// Returns the manifest with the marks of `apply`.
+fn marked(manifest: &Manifest, set: &Set, stamp: &Stamp) -> Value {
+    let (key, mut applied) = (&manifest.key, manifest.object.value.clone());
+    applied["metadata"]["labels"][SET_LABEL] = json!(set.name);
+    applied["metadata"]["annotations"][APPLIED_ANNOTATION] = json!(stamp).to_string().into();
+    let commit = manifest.object.value["metadata"]["annotations"][SOURCE_COMMIT_ANNOTATION].as_str();
+    if let Some(commit) = commit.filter(|_| key.own_kind() == Some("Release"))
+        && let Ok(spec) = serde_json::from_value(with_defaults(key, &applied)["spec"].take())
+    {
+        applied["metadata"]["annotations"][SOURCE_CONTENT_ANNOTATION] = source::proof(commit, &spec).into();
+    }
+    applied
+}
+
 pub(super) fn decide(
     manifest: &Manifest,
     object: Option<&Value>,
@@ -66,16 +87,9 @@ pub(super) fn decide(
         spec: stamp::hashes(key, git),
         orders: if is_release { orders::of(git) } else { Orders::new() },
     };
-    let mut applied = git.clone();
-    applied["metadata"]["labels"][SET_LABEL] = json!(set.name);
-    applied["metadata"]["annotations"][APPLIED_ANNOTATION] = json!(new).to_string().into();
-    let with_defaults = |object: &Value| {
-        let mut object = object.clone();
-        key.own_kind().into_iter().for_each(|kind| solar_build::check::add_defaults(kind, &mut object));
-        object
-    };
+    let mut applied = marked(manifest, set, &new);
     let Some(object) = object else {
-        let after = Some(with_defaults(&applied));
+        let after = Some(with_defaults(key, &applied));
         return Ok(Step { action: Action::Create, after, applied: Some(applied), ..Step::default() });
     };
 
@@ -115,7 +129,7 @@ pub(super) fn decide(
         }
         orders::set(&mut applied, merged);
     }
-    let wanted = with_defaults(&applied);
+    let wanted = with_defaults(key, &applied);
     let Difference { mut changed, mut removed, mut added } = stored.compare(&wanted);
     if is_same {
         changed.retain(|path| stored.has_drifted(path, &wanted));

@@ -2,7 +2,6 @@ use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_FILE_ANNOTATION};
 use solar_build::Object;
 
 use super::*;
-use crate::record::Key;
 
 fn yaml(text: &str) -> Value {
     solar_input::documents(&format!("{{{text}}}")).unwrap().remove(0)
