@@ -458,6 +458,46 @@ fn a_patch_and_a_range_say_so_and_borrow_no_commit() {
     });
 }
 
+/// Returns a fleet in which the commit `9` has waited for an approval, until `1` has replaced it.
+async fn with_two_open_commits() -> Simulation {
+    let sim = with_builds().await;
+    edit(&sim, stages(json!({}), json!({ "approval": "Manual" }))).await;
+    commit(&sim, '9', 9).await;
+    commit(&sim, '1', 1).await;
+    sim
+}
+
+#[test]
+fn an_approver_sees_the_commits_and_which_of_them_nobody_has_approved() {
+    on_paused_time(|| async {
+        let commits = [" 1111111 Run 1", " [not approved for stage rest] 9999999 Run 9"];
+        for (line, expected) in [
+            (
+                "diff fleet/web",
+                "The files of the chart change. Add --render to see how.\n- values.replicaCount: 5",
+            ),
+            ("approve fleet/web", "may enter stage rest"),
+            (
+                "expedite fleet/web --reason CVE --revision ID",
+                "was not approved, unless that was reverted: 9999999.",
+            ),
+        ] {
+            let sim = with_two_open_commits().await;
+            let source = std::sync::Arc::new(solar_fleet::Source::new(sim.client.clone(), None));
+            source.list(&solar_page::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+            let (address, now) = ("/releases/fleet/web".parse().unwrap(), sim.running.app.clock.wall());
+            let (_, page) = solar_page::document(&source, "", &address, now).await;
+            assert!(commits.iter().all(|it| page.contains(&format!("{it}</li>"))), "{page}");
+
+            let id = release(&sim)["status"]["rollout"]["revision"].take();
+            let said = printed(&sim, &line.replace("ID", id.as_str().unwrap())).await.unwrap();
+            let listed: Vec<_> =
+                said.lines().filter_map(|it| it.strip_prefix("  r")).map(|it| &it[9..]).collect();
+            assert!(listed == commits && said.contains(expected) && !said.contains("content."), "{said}");
+        }
+    });
+}
+
 #[test]
 fn an_undo_leaves_the_content_of_a_release_from_apply_to_git() {
     on_paused_time(|| async {

@@ -16,6 +16,7 @@ use solar_core::store::table::IndexKey;
 use solar_explain::phase::Phase;
 use solar_explain::{Snapshot, commits, escape};
 use solar_fleet::Source;
+use solar_rollout::commits::Commits;
 use solar_rollout::diff::{self, Difference, Settings};
 use solar_rollout::{Order, Role, compared, stored};
 
@@ -63,9 +64,16 @@ impl Contents {
             .revisions
             .get(&rollout::name(name, to))
             .and_then(|it| it.change_cause.clone());
+        let commits = rollout.as_ref().map_or_else(Vec::new, |own| {
+            let snapshot = source.snapshot();
+            let all: Vec<_> =
+                snapshot.cache.revisions.by(&IndexKey::Release(name.clone())).map(|it| &**it).collect();
+            Commits::of(&all, own, [from, to]).lines()
+        });
         html! {
             h2 #changes { "What changes" }
             p { "From " code { (text(from)) } " to " code { (text(to)) } @if let Some(cause) = cause { ": " (text(&cause)) } }
+            @if !commits.is_empty() { p { "Commits, the newest first:" } ul { @for line in &commits { li { (line) } } } }
             @match &contents {
                 [Ok(old), Ok(new)] => (differences(diff::differences(Some(old), new), grade)),
                 [Err(why), _] | [_, Err(why)] => p.note.failed { (text(why)) },
@@ -93,12 +101,14 @@ impl Contents {
     }
 }
 
-fn differences(all: Vec<Difference>, grade: Grade) -> Markup {
+fn differences(mut all: Vec<Difference>, grade: Grade) -> Markup {
+    let chart = diff::fold_chart(&mut all);
     let values: Vec<_> = all.iter().filter(|it| it.is_sensitive()).collect();
     let mut overview: Vec<_> = all.iter().collect();
     overview.sort_by_key(|it| it.is_sensitive());
     html! {
-        @if all.is_empty() { p.soft { "Nothing changes." } } @else { (table(&overview, |it| !it.is_sensitive())) }
+        @if let Some(chart) = &chart { p { (text(chart)) " " code { "rollout diff --render" } " shows how." } }
+        @if !all.is_empty() { (table(&overview, |it| !it.is_sensitive())) } @else if chart.is_none() { p.soft { "Nothing changes." } }
         @if !values.is_empty() && grade != Grade::SeesNoValues {
             details.values { summary { "Show " (counted(values.len(), "changed value")) } (table(&values, |_| true)) }
         }

@@ -76,6 +76,24 @@ pub fn differences(old: Option<&Settings>, new: &Settings) -> Vec<Difference> {
     paths.into_iter().filter_map(difference).collect()
 }
 
+/// Removes the names and hashes that follow from a new version of `spec.chart`, and returns a sentence that stands for them.
+pub fn fold_chart(all: &mut Vec<Difference>) -> Option<String> {
+    let base = |json: &Option<String>| {
+        let version: String = serde_json::from_str(json.as_ref()?).ok()?;
+        version.split("+content.").next().map(str::to_owned)
+    };
+    let version = all.iter().find(|it| it.path == "chart.version")?;
+    let (old, new) = base(&version.before).zip(base(&version.after))?;
+    all.retain(|it| {
+        it.path != "chart.version" && !it.path.starts_with("component") && !it.path.starts_with("resources.")
+    });
+    Some(if old == new {
+        "The files of the chart change.".to_owned()
+    } else {
+        format!("The chart changes from {old} to {new}.")
+    })
+}
+
 /// Adds all fields of `object` to the settings. A list is one setting, because Helm replaces it as a whole.
 pub fn flatten(prefix: &str, object: &JsonObject, to: &mut Settings) {
     for (key, value) in object {
@@ -118,6 +136,24 @@ pub fn of_revision(namespace: &str, spec: &ReleaseRevisionSpec) -> Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_hashes_of_a_chart_take_one_line() {
+        for (old, new, expected, left) in [
+            ("1.0.0+content.a", "1.0.0+content.b", Some("The files of the chart change."), 1),
+            ("1.0.0+content.a", "1.1.0+content.b", Some("The chart changes from 1.0.0 to 1.1.0."), 1),
+            ("1.0.0+1", "1.0.0+2", Some("The chart changes from 1.0.0+1 to 1.0.0+2."), 1),
+            ("1.0.0", "1.0.0", None, 3),
+        ] {
+            let settings = |version: &str, other: u8| {
+                let others = ["componentVersion", "resources.chart.address", "values.a"]
+                    .map(|it| (it.to_owned(), other.to_string()));
+                others.into_iter().chain([("chart.version".to_owned(), json!(version).to_string())]).collect()
+            };
+            let mut all = differences(Some(&settings(old, 1)), &settings(new, 2));
+            assert_eq!((fold_chart(&mut all).as_deref(), all.len()), (expected, left), "{old} {new}");
+        }
+    }
 
     #[test]
     fn revisions_differ_in_versions_images_and_single_values() {

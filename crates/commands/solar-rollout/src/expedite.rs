@@ -41,10 +41,12 @@ impl Subject<'_> {
             return Err(format!("Release {name} stays as it is: {why}"));
         }
         let is_paused = self.release.spec.rollout.as_ref().is_some_and(|it| it.paused);
+        let commits = self.commits([&state.stable, &state.revision]).await;
         let effect = format!(
             "Revision {} is expedited. It skips soaks, windows, intervals, approvals and silent Targets, and still stops on \
-             failures and for checks.{}{}",
+             failures and for checks.{}{}{}",
             state.revision,
+            commits.taken_along().unwrap_or_default(),
             if is_paused { " Its rollout is paused until `rollout resume`." } else { "" },
             lack_of_evidence(name, state).unwrap_or_default()
         );
@@ -55,7 +57,8 @@ impl Subject<'_> {
             by: super::order::user(self.client).await,
         };
         // The first entry stays on record.
-        Ok(Edit::new((!state.expedited).then(|| ("/spec/rollout/expedite", json!(entry))), effect))
+        Ok(Edit::new((!state.expedited).then(|| ("/spec/rollout/expedite", json!(entry))), effect)
+            .with_commits(commits))
     }
 }
 

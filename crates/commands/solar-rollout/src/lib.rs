@@ -3,6 +3,7 @@
 //! This crate is internal, so its items can change with any release.
 
 pub mod check;
+pub mod commits;
 pub mod diff;
 mod expedite;
 mod order;

@@ -14,6 +14,7 @@ use solar_fleet::Problem;
 
 use super::Subject;
 use super::undo::revert;
+use crate::commits::Commits;
 use crate::diff::Difference;
 
 /// What a person wants.
@@ -59,11 +60,23 @@ pub struct Edit {
     pub destination: Option<String>,
     /// The settings that an undo takes back.
     pub taken_back: Vec<Difference>,
+    /// What an approval or an expedite lets through.
+    pub commits: Commits,
 }
 
 impl Edit {
     pub(super) fn new(fields: impl IntoIterator<Item = (&'static str, Value)>, effect: String) -> Self {
-        Self { fields: fields.into_iter().collect(), effect, destination: None, taken_back: Vec::new() }
+        Self {
+            fields: fields.into_iter().collect(),
+            effect,
+            destination: None,
+            taken_back: Vec::new(),
+            commits: Commits::default(),
+        }
+    }
+
+    pub(super) fn with_commits(self, commits: Commits) -> Self {
+        Self { commits, ..self }
     }
 
     pub(super) fn returning_to(self, revision: &str, taken_back: Vec<Difference>) -> Self {
@@ -202,7 +215,7 @@ impl Subject<'_> {
     }
 
     async fn approve(&self, stage: Option<&str>, now: Timestamp) -> Result<Edit, String> {
-        let RolloutStatus { revision, awaits_approval, .. } = self.state()?;
+        let RolloutStatus { revision, stable, awaits_approval, .. } = self.state()?;
         let stage = stage.or(awaits_approval.as_deref());
         if stage.is_none()
             && self.condition().is_some_and(|it| it.status == "True")
@@ -229,6 +242,7 @@ impl Subject<'_> {
         }
         let when = if spec.paused { " once the rollout is resumed" } else { "" };
         let effect = format!("Revision {revision} may enter stage {stage}{when}.");
-        Ok(Edit::new([("/spec/rollout/approvals", json!(spec.approvals))], effect))
+        Ok(Edit::new([("/spec/rollout/approvals", json!(spec.approvals))], effect)
+            .with_commits(self.commits([stable, revision]).await))
     }
 }

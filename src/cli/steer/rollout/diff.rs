@@ -40,8 +40,9 @@ pub(super) async fn text(
         errors = found.errors().iter().map(|it| escape::line(it)).collect();
         review = Some(found);
     }
+    let commits = subject.commits([from, to]).await;
     if output == Output::Json {
-        let mut fields = json!({ "release": name.to_string(), "from": from, "to": to, "diff": diff });
+        let mut fields = json!({ "release": name.to_string(), "from": from, "to": to, "commits": commits.entries, "diff": diff });
         if let Some(review) = review {
             fields["rendered"] = json!(review.groups);
         }
@@ -49,6 +50,9 @@ pub(super) async fn text(
     }
     let (terminal, end) = (Terminal::of_stdout(), if diff.is_empty() { ": nothing changes" } else { "" });
     let mut lines = vec![escape::line(&format!("Release {name} from revision {from} to {to}{end}"))];
+    lines.extend(commits.text());
+    let hint = if review.is_some() { "" } else { " Add --render to see how." };
+    lines.extend(diff::fold_chart(&mut diff).map(|it| escape::line(&format!("{it}{hint}"))));
     lines.extend(diff.iter().flat_map(|it| it.lines("", terminal)));
     if let Some(review) = review {
         lines.push(String::new());

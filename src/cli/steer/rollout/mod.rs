@@ -261,9 +261,10 @@ pub async fn execute_with(
     Ok(0)
 }
 
-/// Returns what is true after `edit`, and each setting that it takes back.
+/// Returns the commits that `edit` lets through, what is true afterwards, and each setting that it takes back.
 fn effect(edit: &Edit) -> String {
-    let mut lines = vec![solar_explain::escape::lines(&edit.effect)];
+    let mut lines = edit.commits.text();
+    lines.push(solar_explain::escape::lines(&edit.effect));
     if !edit.taken_back.is_empty() {
         lines.push("This is taken back:".to_owned());
         lines.extend(edit.taken_back.iter().flat_map(|it| it.lines("  ", Terminal::of_stdout())));

@@ -66,7 +66,7 @@ pub(crate) use pick::{
 pub use records::Failures;
 pub use remnants::{has_withdrawn_chart, remnant};
 pub use revision::{
-    CHANGE_CAUSE, CachedRevision, change_cause, find, id_in, id_of_spec, name, objects, unused,
+    CHANGE_CAUSE, CachedRevision, KEPT, change_cause, find, id_in, id_of_spec, name, objects, unused,
 };
 pub use roster::Roster;
 pub(crate) use stages::Stage;

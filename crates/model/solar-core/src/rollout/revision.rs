@@ -24,7 +24,7 @@ use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
 /// The most characters of the Release's name in a revision's name.
 const MAX_PREFIX: usize = 240;
 /// The number of revisions that are kept for `undo`, whether they are in use or not.
-const KEPT: usize = 5;
+pub const KEPT: usize = 5;
 /// The annotation that says why a Release was changed. A revision keeps the value that it was made with.
 pub const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 

@@ -116,6 +116,15 @@ pub struct Stages {
 }
 
 impl Stages {
+    /// Returns the first stage with a manual approval that `revision` has neither got nor passed.
+    pub fn unapproved(&self, state: &api::RolloutStatus, revision: &str) -> Option<&str> {
+        let manual = self.list.iter().filter(|it| it.is_manual);
+        manual.map(|it| &*it.name).find(|stage| {
+            !super::begin::may_skip_batches(state, revision, Some(stage))
+                && !self.approvals.iter().any(|it| it.revision == revision && it.stage == *stage)
+        })
+    }
+
     /// Returns the stages of `rollout`. Without one, a single stage has all Targets.
     pub(super) fn of_spec(rollout: Option<&api::Rollout>) -> Result<Self, String> {
         let stages = Self::parse(rollout.unwrap_or(&api::Rollout::default()))?;

@@ -1,0 +1,167 @@
+//! The commits between two revisions, as far as their revisions are stored.
+
+use serde::Serialize;
+use solar_api::ReleaseRevision;
+use solar_core::rollout::source::Source;
+use solar_core::rollout::{self, CachedRevision, CachedRollout};
+use solar_explain::commits::describe;
+use solar_explain::escape;
+
+use super::Subject;
+
+/// A revision whose change lies between two others.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Entry {
+    revision: String,
+    commit: Option<Box<str>>,
+    subject: Option<Box<str>>,
+    brought_by: Option<Source>,
+    /// The stage whose approval it lacks, if a later revision has replaced it.
+    unapproved_stage: Option<String>,
+    withdrawn: bool,
+    #[serde(skip)]
+    text: String,
+}
+
+/// What a revision brings.
+#[derive(Debug, Default)]
+pub struct Commits {
+    /// The newest first.
+    pub entries: Vec<Entry>,
+    /// Why there may be more.
+    pub gap: Option<String>,
+}
+
+/// Returns the revisions after `from` and up to `to`, the newest first. Each has its id and the second in which it was made.
+fn between<'a>(
+    all: &[(&'a str, i64)],
+    [from, to]: [&str; 2],
+    was_stable: impl Fn(&str) -> bool,
+) -> Vec<&'a str> {
+    let made = |id: &str| all.iter().find(|it| it.0 == id).map(|it| it.1);
+    let Some(end) = made(to).filter(|_| from != to) else { return Vec::new() };
+    let start = made(from).unwrap_or(i64::MIN);
+    // Within one second the order is unknown, and an unapproved revision must not be hidden.
+    let is_inside =
+        |id: &str, time: i64| id != from && time <= end && (start < time || start == time && !was_stable(id));
+    let mut found: Vec<_> = all.iter().filter(|(id, time)| *id == to || is_inside(id, *time)).collect();
+    found.sort_by_key(|(id, time)| (*id != to, std::cmp::Reverse(*time), *id));
+    found.into_iter().map(|it| it.0).collect()
+}
+
+impl Commits {
+    /// Returns what the second of two revisions brings after the first. `all` are the stored revisions of the Release.
+    pub fn of(all: &[&CachedRevision], own: &CachedRollout, [from, to]: [&str; 2]) -> Self {
+        let Some(state) = &own.state else { return Self::default() };
+        let times: Vec<_> = all.iter().map(|it| (it.id(), it.created)).collect();
+        let ids = between(&times, [from, to], |id| rollout::was_stable(state, id));
+        let stages = own.stages.as_ref().ok().filter(|_| from == state.stable);
+        let entry = |it: &&CachedRevision| Entry {
+            revision: it.id().to_owned(),
+            commit: it.commit.clone(),
+            subject: it.subject.clone(),
+            brought_by: it.source,
+            unapproved_stage: stages
+                .filter(|_| it.id() != to)
+                .and_then(|all| all.unapproved(state, it.id()))
+                .map(str::to_owned),
+            withdrawn: rollout::withdrawal(state, it.id()).is_some(),
+            text: describe(it),
+        };
+        let entries: Vec<_> =
+            ids.iter().filter_map(|id| all.iter().find(|it| it.id() == *id)).map(entry).collect();
+        let gap = (entries.len() >= rollout::KEPT)
+            .then(|| "There may be more, whose revisions are no longer stored.".to_owned());
+        Self { entries, gap }
+    }
+
+    /// Returns an escaped line for each revision, or nothing if these would only repeat the one that was asked for.
+    pub fn lines(&self) -> Vec<String> {
+        let is_news = self.entries.len() > 1 || self.entries.iter().any(|it| it.brought_by.is_some());
+        // The marks come before the subject, which could imitate them.
+        let line = |it: &Entry| {
+            let stage =
+                it.unapproved_stage.as_ref().map(|stage| format!("[not approved for stage {stage}] "));
+            let withdrawn = if it.withdrawn { "[withdrawn] " } else { "" };
+            format!("{} {withdrawn}{}{}", it.revision, stage.unwrap_or_default(), it.text)
+        };
+        self.entries
+            .iter()
+            .filter(|_| is_news)
+            .map(line)
+            .chain(self.gap.clone())
+            .map(|it| escape::line(&it))
+            .collect()
+    }
+
+    /// Returns these lines below a heading.
+    pub fn text(&self) -> Vec<String> {
+        let lines = self.lines();
+        let heading = (!lines.is_empty()).then(|| "Commits, the newest first:".to_owned());
+        heading.into_iter().chain(lines.iter().map(|it| format!("  {it}"))).collect()
+    }
+
+    /// Returns a sentence about the unapproved revisions that an expedited one takes along.
+    pub(super) fn taken_along(&self) -> Option<String> {
+        let unapproved = self.entries.iter().filter(|it| it.unapproved_stage.is_some());
+        let name = |it: &Entry| {
+            it.commit
+                .as_deref()
+                .and_then(solar_explain::commits::short)
+                .unwrap_or_else(|| it.revision.clone())
+        };
+        let names: Vec<_> = unapproved.map(name).collect();
+        (!names.is_empty()).then(|| {
+            format!(" It takes along what was not approved, unless that was reverted: {}.", names.join(", "))
+        })
+    }
+}
+
+impl Subject<'_> {
+    /// Lists the stored revisions.
+    async fn cached_revisions(&self) -> Result<Vec<CachedRevision>, String> {
+        let selector = format!("spec.releaseRef.name={}", self.name.name);
+        let all = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await?;
+        Ok(all.iter().map(CachedRevision::from).collect())
+    }
+
+    /// Returns what the second of two revisions brings after the first. If they cannot be listed, the result says so.
+    pub async fn commits(&self, ids: [&str; 2]) -> Commits {
+        let Some(own) = CachedRollout::of(&self.release).filter(|_| ids[0] != ids[1]) else {
+            return Commits::default();
+        };
+        match self.cached_revisions().await {
+            Ok(all) => Commits::of(&Vec::from_iter(&all), &own, ids),
+            Err(why) => Commits { entries: Vec::new(), gap: Some(format!("They are unknown: {why}")) },
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_revisions_between_two_others_are_those_that_were_made_in_between() {
+        let all = [
+            ("old", 1),
+            ("previous", 2),
+            ("stable", 2),
+            ("quick", 2),
+            ("feature", 3),
+            ("fix", 3),
+            ("later", 4),
+        ];
+        for (ids, expected) in [
+            (["stable", "fix"], "fix feature quick"),
+            (["stable", "later"], "later feature fix quick"),
+            (["stable", "old"], "old"),
+            (["", "stable"], "stable previous quick old"),
+            (["stable", "stable"], ""),
+            (["stable", "gone"], ""),
+        ] {
+            assert_eq!(between(&all, ids, |id| id == "previous").join(" "), expected, "{ids:?}");
+        }
+    }
+}
