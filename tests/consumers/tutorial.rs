@@ -87,8 +87,10 @@ impl Page {
 /// Replaces revision ids, times, ages and column widths, which differ in each run.
 fn plain(line: &str) -> String {
     let word = |word: &str| {
-        let is_revision =
-            word.strip_prefix('r').is_some_and(|it| it.len() == 9 && u64::from_str_radix(it, 16).is_ok());
+        let is_revision = word
+            .trim_end_matches(['`', ','])
+            .strip_prefix('r')
+            .is_some_and(|it| it.len() == 9 && u64::from_str_radix(it, 16).is_ok());
         let is_time = word.trim_end_matches([',', '.']).parse::<jiff::Timestamp>().is_ok();
         let is_age = word.strip_suffix('s').is_some_and(|it| it.parse::<u32>().is_ok());
         match (is_revision, is_time || is_age) {

@@ -105,6 +105,10 @@ fn apply_and_wait(args: &ApplyArgs) -> Result<ExitCode, Failure> {
     let which = match (outcome, origin.clean_commit().map(str::to_owned)) {
         (_, Some(revision)) if args.wait => Which::Commit { revision, checkout: origin.checkout },
         (ApplySuccess::Applied(number), None) if args.wait => Which::Run(number),
+        (ApplySuccess::Applied(_), Some(commit)) => {
+            say(&escape::line(&format!("To follow it: {}", args.for_wait(&set, &commit))));
+            return Ok(ExitCode::SUCCESS);
+        }
         _ => return Ok(ExitCode::SUCCESS),
     };
     Ok(super::wait::after_apply(&connection, &set, which, args.timeout, args.output))
@@ -155,6 +159,21 @@ fn store(
 }
 
 impl ApplyArgs {
+    /// Returns the command that follows `commit`.
+    fn for_wait(&self, set: &Set, commit: &str) -> String {
+        let program = solar_terminal::program::program_name();
+        let words = [
+            Some(format!("{program} wait --commit {commit:.8} -n {}", set.namespace)),
+            (set.name != DEFAULT_SET).then(|| format!("--name {}", set.name)),
+            self.connect
+                .kubeconfig
+                .as_ref()
+                .map(|it| format!("--kubeconfig {}", word(&it.to_string_lossy()))),
+            self.connect.context.as_ref().map(|it| format!("--context {}", word(it))),
+        ];
+        words.into_iter().flatten().collect::<Vec<_>>().join(" ")
+    }
+
     /// Returns this command for a single file, and without `--prune`.
     fn for_one_file(&self) -> String {
         let file = |flag: &str, path: &Option<PathBuf>| {

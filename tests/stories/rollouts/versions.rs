@@ -499,6 +499,46 @@ fn an_approver_sees_the_commits_and_which_of_them_nobody_has_approved() {
 }
 
 #[test]
+fn a_commit_stands_for_its_revision_unless_it_is_unknown_or_ambiguous() {
+    on_paused_time(|| async {
+        let sim = with_two_open_commits().await;
+        for (line, expected) in [
+            ("approve fleet/web --revision 9999999", &["rolls out revision"][..]),
+            (
+                "approve fleet/web --revision 7777",
+                &["no revision from commit 7777", "1111111 Run 1", "9999999 Run 9"],
+            ),
+            ("check fleet/web smoke --pass --revision 7777", &["no revision from commit 7777"]),
+        ] {
+            let said = printed(&sim, line).await.unwrap_err();
+            assert!(expected.iter().all(|it| said.contains(it)), "{said}");
+        }
+        assert!(
+            printed(&sim, "diff fleet/web 9999 1111").await.unwrap().contains("- values.replicaCount: 9")
+        );
+        let id = release(&sim)["status"]["rollout"]["revision"].take();
+        let next = format!("rollout approve fleet/web --revision {}", id.as_str().unwrap());
+        assert!(release(&sim)["status"]["conditions"].to_string().contains(&next));
+        printed(&sim, "approve fleet/web --revision 1111111").await.unwrap();
+        assert_eq!((versions(&sim), counts(&sim)), both('1', 1));
+        printed(&sim, "undo fleet/web --to-revision 5555 --now").await.unwrap();
+        assert_eq!((versions(&sim), counts(&sim)), both('5', 5));
+
+        let similar = json!({ SOURCE_COMMIT_ANNOTATION: "5555a".repeat(8) });
+        sim.patch(
+            "releases",
+            "fleet",
+            "web",
+            json!({ "metadata": { "annotations": similar }, "spec": replicas(2) }),
+        )
+        .await;
+        pass(MOMENT).await;
+        let said = printed(&sim, "pause fleet/web --revision 5555").await.unwrap_err();
+        assert!(said.contains("several") && said.contains("5555555") && said.contains("5555a55"), "{said}");
+    });
+}
+
+#[test]
 fn an_undo_leaves_the_content_of_a_release_from_apply_to_git() {
     on_paused_time(|| async {
         let sim = with_builds().await;

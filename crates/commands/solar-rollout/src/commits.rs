@@ -1,8 +1,9 @@
-//! The commits between two revisions, as far as their revisions are stored.
+//! The commits between two revisions, and the revision of a commit, as far as these revisions are stored.
 
 use serde::Serialize;
 use solar_api::ReleaseRevision;
-use solar_core::rollout::source::Source;
+use solar_core::release::CachedRelease;
+use solar_core::rollout::source::{DIRTY, Source};
 use solar_core::rollout::{self, CachedRevision, CachedRollout};
 use solar_explain::commits::describe;
 use solar_explain::escape;
@@ -118,7 +119,67 @@ impl Commits {
     }
 }
 
+/// The fewest digits that name a commit, as in git.
+const MIN_DIGITS: usize = 4;
+
+/// Returns whether `text` can be the start of a commit. No revision id can, because each begins with `r`.
+pub fn is_commit(text: &str) -> bool {
+    let hash = text.strip_suffix(DIRTY).unwrap_or(text);
+    hash.len() >= MIN_DIGITS && hash.bytes().all(|it| it.is_ascii_hexdigit())
+}
+
+/// Returns whether `given` names `commit`. A commit does not stand for files with uncommitted changes.
+fn names(given: &str, commit: &str) -> bool {
+    given.ends_with(DIRTY) == commit.ends_with(DIRTY)
+        && commit.starts_with(&given.trim_end_matches(DIRTY).to_ascii_lowercase())
+}
+
 impl Subject<'_> {
+    /// Returns the id of the revision that `given` names: by its id, or by its commit.
+    pub async fn revision(&self, given: &str) -> Result<String, String> {
+        if !is_commit(given) {
+            return Ok(given.to_owned());
+        }
+        let (name, mut all) = (&self.name, self.cached_revisions().await?);
+        all.sort_by_key(|it| std::cmp::Reverse(it.created));
+        let listed = |all: &[&CachedRevision]| {
+            let all: Vec<_> =
+                all.iter().map(|it| format!("\n  {} {}", it.id(), escape::line(&describe(it)))).collect();
+            if all.is_empty() { " none".to_owned() } else { all.concat() }
+        };
+        let found: Vec<_> =
+            all.iter().filter(|it| it.commit.as_deref().is_some_and(|it| names(given, it))).collect();
+        match found[..] {
+            [only] => Ok(only.id().to_owned()),
+            [] => self.restored_by(given, &all).await.ok_or_else(|| {
+                format!(
+                    "Release {name} has no revision from commit {given}, or not yet. Its revisions:{}",
+                    listed(&Vec::from_iter(&all))
+                )
+            }),
+            _ => Err(format!(
+                "commit {given} fits several revisions of Release {name}. Name one by its id:{}",
+                listed(&found)
+            )),
+        }
+    }
+
+    /// Returns the current revision if the commit `given` has its content, although an earlier commit has brought it, as after a revert.
+    async fn restored_by(&self, given: &str, all: &[CachedRevision]) -> Option<String> {
+        let release = CachedRelease::from(&self.release);
+        release.commit.filter(|it| release.is_as_committed == Some(true) && names(given, it))?;
+        let id = self.wanted().await.filter(|_| !release.is_undecided)?;
+        all.iter().any(|it| it.id() == id && it.source == Some(Source::Commit)).then_some(id)
+    }
+
+    /// As [`Self::revision`], for an optional flag.
+    pub async fn revision_in(&self, given: Option<&str>) -> Result<Option<String>, String> {
+        match given {
+            Some(given) => self.revision(given).await.map(Some),
+            None => Ok(None),
+        }
+    }
+
     /// Lists the stored revisions.
     async fn cached_revisions(&self) -> Result<Vec<CachedRevision>, String> {
         let selector = format!("spec.releaseRef.name={}", self.name.name);
@@ -141,6 +202,22 @@ impl Subject<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_commit_is_named_by_its_first_digits_and_its_suffix() {
+        for (given, commit, expected) in [
+            ("abcd", "abcdef01", true),
+            ("ABCDEF01", "abcdef01", true),
+            ("abcd-dirty", "abcdef01-dirty", true),
+            ("abcd", "abcdef01-dirty", false),
+            ("abcd-dirty", "abcdef01", false),
+            ("bcde", "abcdef01", false),
+            ("abc", "abcdef01", false),
+            ("rabcd", "rabcd", false),
+        ] {
+            assert_eq!(is_commit(given) && names(given, commit), expected, "{given} {commit}");
+        }
+    }
 
     #[test]
     fn the_revisions_between_two_others_are_those_that_were_made_in_between() {

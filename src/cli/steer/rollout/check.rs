@@ -14,7 +14,9 @@ use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::Authors;
 use solar_pipeline::check::{CheckEnding, Job, Program, Prometheus, Test};
+use solar_rollout::Subject;
 use solar_rollout::check::{effect, known, record, refusal, spec};
+use solar_rollout::commits::is_commit;
 use solar_terminal::signals::Signals;
 use solar_terminal::{duration, warn};
 
@@ -36,7 +38,7 @@ pub struct CheckArgs {
     /// Name of the check
     #[arg(value_name = "NAME")]
     pub name: String,
-    /// The revision that was tested or reviewed. A command or a query tests the open one by default
+    /// The revision that was tested or reviewed, or its commit. A command or a query tests the open one by default
     #[arg(long, value_name = "REVISION", required_unless_present_any = ["prometheus", "command"])]
     pub revision: Option<String>,
     /// Record that the revision has passed the check
@@ -146,8 +148,12 @@ fn is_spared(release: &Release, wanted: &CheckReference) -> bool {
 /// Returns the answer and the exit code.
 pub(super) async fn run(args: &CheckArgs, client: &Client, clock: &Clock) -> Result<(String, u8), String> {
     let release = args.release.name(client.default_namespace())?;
+    let revision = match args.revision.as_deref().unwrap_or_default() {
+        commit if is_commit(commit) => Subject::read(client, release.clone()).await?.revision(commit).await?,
+        id => id.to_owned(),
+    };
     let wanted = CheckReference {
-        revision: args.revision.clone().unwrap_or_default(),
+        revision,
         stage: args.stage.clone().unwrap_or_default(),
         namespace: args.check_namespace.clone().unwrap_or_default(),
         name: args.name.clone(),

@@ -22,7 +22,8 @@ pub(super) async fn text(
     now: Timestamp,
 ) -> Result<(String, Vec<String>), String> {
     let name = &subject.name;
-    let [from, to] = compared(subject.state()?, from, to).ok_or_else(|| {
+    let (from, to) = (subject.revision_in(from).await?, subject.revision_in(to).await?);
+    let [from, to] = compared(subject.state()?, from.as_deref(), to.as_deref()).ok_or_else(|| {
         format!("Release {name} has no earlier revision; `rollout history` lists the revisions")
     })?;
     let (old, new) = (stored(subject.client, name, from).await?, stored(subject.client, name, to).await?);

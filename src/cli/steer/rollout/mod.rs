@@ -64,10 +64,10 @@ pub enum RolloutCommand {
         /// Which Release.
         #[command(flatten)]
         release: ReleaseArgs,
-        /// The old revision; by default the stable one. If TO is the stable one, the default is the previous stable revision
+        /// The old revision, or its commit; by default the stable one. If TO is the stable one, the default is the previous stable revision
         #[arg(value_name = "FROM")]
         from: Option<String>,
-        /// The new revision; by default the Release's current one, even if its rollout is not complete
+        /// The new revision, or its commit; by default the Release's current one, even if its rollout is not complete
         #[arg(value_name = "TO")]
         to: Option<String>,
         /// Whether and how to render.
@@ -109,7 +109,7 @@ pub enum RolloutCommand {
         /// Which rollout.
         #[command(flatten)]
         rollout: RolloutArgs,
-        /// Roll back to this revision instead; `rollout history` lists the revisions
+        /// Roll back to this revision or commit instead; `rollout history` lists the revisions
         #[arg(long, value_name = "REVISION")]
         to_revision: Option<String>,
         /// Roll back all Targets at once. Without this flag, the undo of a complete rollout goes through the stages. Only works for a
@@ -154,7 +154,7 @@ pub struct RolloutArgs {
     /// Which Release.
     #[command(flatten)]
     pub release: ReleaseArgs,
-    /// Change nothing and fail, unless this is the Release's current revision
+    /// Change nothing and fail, unless this is the Release's current revision, or its commit
     #[arg(long, value_name = "REVISION")]
     pub revision: Option<String>,
 }
@@ -211,9 +211,13 @@ pub async fn execute_with(
 ) -> Result<u8, String> {
     let subject =
         async |release: &ReleaseArgs| Subject::read(client, release.name(client.default_namespace())?).await;
-    let give = async |rollout: &RolloutArgs, order: Order| {
+    let give = async |rollout: &RolloutArgs, mut order: Order| {
         let subject = subject(&rollout.release).await?;
-        let edit = subject.prepare(&order, rollout.revision.as_deref(), clock.wall()).await?;
+        let expected = subject.revision_in(rollout.revision.as_deref()).await?;
+        if let Order::Undo { to: Some(to), .. } = &mut order {
+            *to = subject.revision(to).await?;
+        }
+        let edit = subject.prepare(&order, expected.as_deref(), clock.wall()).await?;
         subject.apply(&edit).await.map_err(|problem| subject.refusal(&problem))?;
         Ok::<_, String>(effect(&edit))
     };

@@ -446,8 +446,10 @@ impl Run<'_> {
         if stage.is_manual && !is_approved && !self.state.expedited {
             self.state.awaits_approval = Some(stage.name.clone());
             let what = format!(
-                "waits for the approval of stage {}: run `rollout approve`, or add it to spec.rollout.approvals",
-                stage.name
+                "waits for the approval of stage {}: run `rollout approve {} --revision {}`, or add it to spec.rollout.approvals",
+                stage.name,
+                self.state.release.as_deref().unwrap_or("RELEASE"),
+                self.state.revision
             );
             return self.waits(RolloutReason::AwaitingApproval, &what);
         }
