@@ -1,7 +1,7 @@
 //! `solar-controller status`: what needs attention, the worst first, and how many Targets are ready.
 
+mod commits;
 mod findings;
-mod folders;
 mod print;
 mod releases;
 #[cfg(test)]
@@ -27,7 +27,7 @@ use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, advice, escap
 use solar_fleet::Source;
 use solar_terminal::{Output, Terminal};
 
-use self::folders::Folder;
+use self::commits::Committed;
 use self::releases::Line;
 use crate::adapters::clock::Clock;
 use crate::cli::args::connection::{self, ConnectArgs};
@@ -52,7 +52,7 @@ struct Json<'a> {
     #[serde(flatten)]
     summary: &'a Summary,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    commits: &'a [Folder],
+    commits: &'a [Committed],
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     releases: &'a [Line],
 }
@@ -126,8 +126,9 @@ async fn read(
     let source = Source::new(client.clone(), namespace);
     // The tasks and artifacts are many, so they are only read for the Targets that are explained.
     let kinds = [&KINDS[..], &OBSTACLES, &[REVISIONS]].concat();
-    let lines = || (releases::all(&source.snapshot(), clock.wall()), folders::all(&source.snapshot()));
-    let show = |summary: &Summary, (releases, commits): &(Vec<Line>, Vec<Folder>), terminal| match args.output
+    let lines = || (releases::all(&source.snapshot(), clock.wall()), commits::all(&source.snapshot()));
+    let show = |summary: &Summary, (releases, commits): &(Vec<Line>, Vec<Committed>), terminal| match args
+        .output
     {
         Output::Text => {
             print::text(&as_shown(summary, &source.snapshot()), releases, terminal, clock.wall(), args.all)

@@ -1,12 +1,12 @@
-//! The commit that each Release from a folder asks for, and how many Targets run it, for JSON.
+//! The commit that each Release asks for, and how many Targets run it, for JSON.
 
 use serde::Serialize;
 use solar_core::release::CachedRelease;
 use solar_explain::{Snapshot, commits};
 
-/// A Release from a folder.
+/// A Release with a recorded commit.
 #[derive(Debug, PartialEq, Serialize)]
-pub(super) struct Folder {
+pub(super) struct Committed {
     release: String,
     commit: String,
     /// The Targets that report this commit as installed; `None` without reports, or if the status is outdated.
@@ -15,13 +15,13 @@ pub(super) struct Folder {
 }
 
 /// Returns the Releases whose commit is known, the unfinished ones first.
-pub(super) fn all(snapshot: &Snapshot) -> Vec<Folder> {
+pub(super) fn all(snapshot: &Snapshot) -> Vec<Committed> {
     let cache = &snapshot.cache;
     let of = |release: &CachedRelease| {
         let (commit, status) = (commits::wanted(cache, release)?, release.status.get());
         let is_current = status.observed_generation == Some(release.meta.generation) && !release.is_undecided;
         let counts = status.targets.filter(|_| is_current);
-        Some(Folder {
+        Some(Committed {
             release: release.meta.name.to_string(),
             commit,
             installed: counts.map(|it| it.installed),
