@@ -317,7 +317,7 @@ fn table(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, rows: &[Row<'_>]
             tbody { @for (name, state, cells) in &rows {
                 tr {
                     th scope="row" { (link("targets", name)) }
-                    td { (parts::state(state, cells)) }
+                    td { (parts::state(snapshot, state, cells)) }
                     @for release in &columns {
                         td { @if let Some(cell) = cells.get(release) { (parts::cell(cell)) } }
                     }

@@ -185,14 +185,19 @@ pub(super) fn badge(phase: Phase, word: &str) -> Markup {
 }
 
 /// The state of a Target. A Target whose own charts are in order shows its worst workload in `cells`.
-pub(super) fn state(state: &State, cells: &Row) -> Markup {
+pub(super) fn state(snapshot: &Snapshot, state: &State, cells: &Row) -> Markup {
+    let sees_bindings = snapshot.namespace.is_none()
+        && snapshot.scope.is_none()
+        && snapshot.listing("ReleaseBinding") == Some(&Ok(()));
     let workloads = cells.0.iter().filter_map(|(_, cell)| Some((cell.state?, cell.phase)));
     match workloads.min().filter(|(worst, _)| *worst < WorkloadState::NotConfirmed) {
         _ if state.phase != Phase::Ready => badge(state.phase, &state.reason),
         Some((worst, phase)) => badge(phase, worst.as_str()),
         None if state.is_unconfirmed() => badge(Phase::Idle, "Not confirmed"),
         // A workload that the reader may not see can be behind.
-        None if cells.0.iter().any(|(_, cell)| cell.state.is_none()) => badge(Phase::Ready, "Ready"),
+        None if !sees_bindings || cells.0.iter().any(|(_, cell)| cell.state.is_none()) => {
+            badge(Phase::Ready, "Ready")
+        }
         None => badge(Phase::Ready, WorkloadState::Current.as_str()),
     }
 }

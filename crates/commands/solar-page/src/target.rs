@@ -25,7 +25,7 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
     let picture = Picture { target: name, cells: grid.row(name), grid, now };
     let below = html! {
         @if let Some(state) = &state {
-            (parts::state(state, &picture.cells)) @if let Some(since) = state.since.filter(|_| state.phase != Phase::Ready) { " for " (age(since, now)) } " · "
+            (parts::state(snapshot, state, &picture.cells)) @if let Some(since) = state.since.filter(|_| state.phase != Phase::Ready) { " for " (age(since, now)) } " · "
         }
         @if let Some(report) = report {
             "Last report " (age(report.time(), now)) " ago"

@@ -80,7 +80,11 @@ pub fn status(
         Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
     }
     Summary::default().apply(&mut status.conditions, generation, now);
-    let workloads = roster.map_or_else(|| stored.summary.as_ref()?.workloads, Roster::workloads);
+    // After an edit, the stored numbers describe other content.
+    let is_counted = condition::find(&stored.conditions, installed::TYPE)
+        .is_some_and(|it| it.observed_generation == Some(generation));
+    let workloads =
+        roster.map_or_else(|| stored.summary.as_ref().filter(|_| is_counted)?.workloads, Roster::workloads);
     if let Some(roster) = roster {
         status.targets = roster.counts();
         status.suspended = roster.suspended.status();

@@ -139,7 +139,9 @@ fn as_pushed(
 /// an edit, and an edit of other fields keeps the tag. So a tag of an earlier generation only counts if no Target is behind.
 fn has_current_content(release: &CachedRelease, tag: &str) -> bool {
     let (generation, status) = (release.meta.generation, release.status.get());
-    layout::parse_release_tag(tag).is_some_and(|(of_tag, _)| of_tag == generation)
+    // A range moves on without a new generation.
+    let has_range = status.chart.as_ref().is_some_and(|it| it.range != it.version);
+    !has_range && layout::parse_release_tag(tag).is_some_and(|(of_tag, _)| of_tag == generation)
         || status.observed_generation == Some(generation)
             && status.targets.is_none_or(|it| it.installing == 0)
 }
