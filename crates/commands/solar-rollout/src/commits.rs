@@ -172,6 +172,13 @@ impl Subject<'_> {
         all.iter().any(|it| it.id() == id && it.source == Some(Source::Commit)).then_some(id)
     }
 
+    /// Returns whether `commit` has written the Release last, and the controller has yet to make a revision of that.
+    pub fn awaits_revision_of(&self, commit: &str) -> bool {
+        let release = CachedRelease::from(&self.release);
+        release.commit.is_some_and(|it| names(commit, &it))
+            && (release.is_undecided || self.condition().is_none())
+    }
+
     /// As [`Self::revision`], for an optional flag.
     pub async fn revision_in(&self, given: Option<&str>) -> Result<Option<String>, String> {
         match given {

@@ -37,7 +37,8 @@ pub fn wanted(cache: &Cache, release: &CachedRelease) -> Option<String> {
         // After an undo, the Release itself still names the undone commit.
         of_revision(cache, &rollout::name(&release.meta.name, &release.content.id(version)))
     } else {
-        short(release.commit.as_deref()?)
+        // A commit can edit a ComponentVersion without writing its Release.
+        release.chart.as_ref().and(release.commit.as_deref()).and_then(short)
     }
 }
 

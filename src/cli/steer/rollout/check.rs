@@ -149,7 +149,7 @@ fn is_spared(release: &Release, wanted: &CheckReference) -> bool {
 pub(super) async fn run(args: &CheckArgs, client: &Client, clock: &Clock) -> Result<(String, u8), String> {
     let release = args.release.name(client.default_namespace())?;
     let revision = match args.revision.as_deref().unwrap_or_default() {
-        commit if is_commit(commit) => Subject::read(client, release.clone()).await?.revision(commit).await?,
+        commit if is_commit(commit) => revision_of(client, &release, commit).await?,
         id => id.to_owned(),
     };
     let wanted = CheckReference {
@@ -179,6 +179,19 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, clock: &Clock) -> Res
         }
     };
     Ok((escape::line(&text), code))
+}
+
+/// Returns the revision of `commit`. A job may start before the controller has stored it, so this waits for a minute at most.
+async fn revision_of(client: &Client, release: &ObjectName, commit: &str) -> Result<String, String> {
+    let end = tokio::time::Instant::now() + Duration::from_mins(1);
+    loop {
+        let subject = Subject::read(client, release.clone()).await?;
+        let found = subject.revision(commit).await;
+        if found.is_ok() || !subject.awaits_revision_of(commit) || tokio::time::Instant::now() >= end {
+            return found;
+        }
+        tokio::time::sleep(Duration::from_millis(500)).await;
+    }
 }
 
 async fn warn_of_authors(client: &Client) {
