@@ -405,7 +405,10 @@ fn catalog() -> Vec<Full> {
                 "announced": ["AwaitingCheck"], "suspended": [{ "target": "a/b", "revision": "r9", "behind": true }],
                 "changes": { "content": last_change(), "version": last_change(), "acceptance": last_change() },
             }),
-            cells: json!(["web-1", "True", 4, 3, 2, 1, "Paused", "canary", "4/10", null, "False", "Held"]),
+            cells: json!([
+                "Failed", "4/10", "Held", null, "web-1", "True", 1, 2, 2, 1, "Paused", "canary", "4/10",
+                "False"
+            ]),
         },
         Full {
             kind: "Release",
@@ -423,7 +426,9 @@ fn catalog() -> Vec<Full> {
                     "lastLookupTime": "2026-01-02T03:04:05Z", "withdrawnVersions": withdrawn_versions(),
                 },
             }),
-            cells: json!([null, null, null, null, null, null, null, null, null, "1.0.0", null, null]),
+            cells: json!([
+                null, null, null, "1.0.0", null, null, null, null, null, null, null, null, null, null
+            ]),
         },
         release_revision(),
         rollout_check(),
