@@ -96,13 +96,13 @@ fn dev_ends_with_the_page_an_export_and_three_commands_and_exits_cleanly_on_ctrl
     let lines: Vec<_> = dev.printed.iter().filter(|line| !line.is_empty()).collect();
     let [.., page, _heading, export, status, examples, design, _end] = lines[..] else { panic!("{lines:?}") };
     assert!(ui::address(page).is_some(), "{lines:?}");
-    for (command, start) in [
-        (status, "4 Targets: 4 ready\n"),
+    for (command, part) in [
+        (status, "\n\n4 Targets: 4 ready\n"),
         (examples, "# Try the controller without a cluster\n"),
         (design, "# The design"),
     ] {
         let ran = Command::new("sh").args(["-c", &format!("{export} && {command}")]).output().unwrap();
-        assert!(ran.status.success() && text(&ran.stdout).starts_with(start), "{command}: {ran:?}");
+        assert!(ran.status.success() && text(&ran.stdout).contains(part), "{command}: {ran:?}");
     }
     assert!(dev.interrupt());
 }

@@ -310,9 +310,9 @@ fn a_team_that_cannot_read_its_targets_gets_the_status_or_the_missing_right() {
             FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("wait").namespace("fleet"),
         );
         let running = &mut Vec::new();
-        git.release("api").merge(0, "by its status: Targets: 2 installed").await;
+        git.release("api").merge(0, "by its status: Targets: 2 current").await;
         git.spec("api", broken(2)).merge(1, "out of memory").await;
-        without_controller(git.spec("api", replicas(3)), running, "2 installed").await;
+        without_controller(git.spec("api", replicas(3)), running, "2 current").await;
         git.files.remove("api");
         let run = git.merge(3, "targets, targetreports in namespace fleet").await;
         git.sim.server.set_faults(FaultPlan::new());

@@ -41,7 +41,7 @@ pub(super) fn is_rolling(release: &CachedRelease) -> bool {
     rollout(release).is_some_and(|it| it.status != "True")
 }
 
-/// Returns whether the Target of `cell` may keep a rollout from going on, so that a skip helps. One that waits for its turn does not.
+/// Returns whether the Target of `cell` may keep a rollout from going on, so that a skip helps. A Target that waits for its turn does not.
 fn can_stop_rollout(cell: &Cell, has_revision: bool) -> bool {
     match (cell.state, cell.cause) {
         (Some(WorkloadState::Current), _) | (None, ACCEPTED) => false,

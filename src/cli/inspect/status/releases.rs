@@ -15,7 +15,7 @@ use solar_explain::grid::Grid;
 use solar_terminal::program::program_name;
 use solar_terminal::{Cell, Color, Terminal, table};
 
-/// With more Releases than this, those that are current become one line, unless all are requested.
+/// With more Releases than this, the current Releases become one line, unless all are requested.
 const MOST: usize = 10;
 
 /// A Release, as its status describes it.
@@ -81,7 +81,7 @@ impl Line {
     }
 }
 
-/// Returns what an older controller says about the workloads. It does not tell those that are behind or silent from others.
+/// Returns what an older controller says about the workloads. It has no numbers of its own for `behind` and `silent`.
 fn without_summary(TargetCounts { installed, installing, failed, unknown }: TargetCounts) -> WorkloadCounts {
     WorkloadCounts {
         current: installed,
