@@ -37,7 +37,7 @@ fn a_commit_to_one_folder_writes_only_its_release_and_the_record() {
 
 #[test]
 fn a_changed_release_names_its_commit_until_it_is_patched() {
-    for team in Team::on_both("source") {
+    for team in Team::on_both("commit-notes") {
         let named = |name| {
             let release: solar_api::Release = serde_json::from_value(team.get("Release", name)).unwrap();
             solar_core::release::CachedRelease::from(&release).commit.map(String::from)
