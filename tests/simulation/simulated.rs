@@ -35,7 +35,7 @@ const RECOVERY_SEEDS: &[u64] =
 const STALE_SEEDS: &[u64] =
     &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 116, 2_000_084, 2_000_134];
 /// The same for the story of a pipeline.
-const PIPELINE_SEEDS: &[u64] = &[0, 1, 2, 27, 1011];
+const PIPELINE_SEEDS: &[u64] = &[0, 1, 2, 27, 1011, 1_799_072_024_097];
 /// The same for the story of environments.
 const ENVIRONMENT_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5];
 /// The seed that runs several times, to compare the traces.

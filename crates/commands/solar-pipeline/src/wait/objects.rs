@@ -95,11 +95,13 @@ pub(super) fn stored(view: &View<'_>, key: &Key, followed: &Followed) -> WaitSta
 
 /// Returns what a changed object says about itself. Its workloads have results of their own.
 pub(super) fn processed(view: &View<'_>, object: &Object) -> WaitState {
-    if let Some(drift) = view.details.get(object).and_then(Details::drift) {
+    // A hotfix goes with its object, and nothing in git could take it over.
+    let is_deleted = view.snapshot.deleted.contains_key(object);
+    if let Some(drift) = view.details.get(object).and_then(Details::drift).filter(|_| !is_deleted) {
         return WaitState::Failed(drift);
     }
     let Some(found) = view.snapshot.explain(object) else { return WaitState::Done };
-    if view.snapshot.deleted.contains_key(object) || found.cause == Cause::Unprocessed {
+    if is_deleted || found.cause == Cause::Unprocessed {
         return WaitState::Waiting(found.message);
     }
     let is_own = match object.kind {
