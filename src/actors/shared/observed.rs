@@ -206,8 +206,8 @@ impl WatchState {
         }
     }
 
-    /// Returns the delay with which the watch shows the controller's own writes, and the time of the delayed write. The delay is
-    /// that of a write shown in the last minute, or of one that is still awaited at `now`, whichever is longer.
+    /// Returns the delay with which the watch shows the controller's own writes, and the time of the delayed write. It takes the
+    /// longer of two delays: of a write shown in the last minute, and of a write that is still awaited at `now`.
     pub fn delay(&self, now: Instant) -> Option<(Duration, Instant)> {
         let age = |since: Instant| now.saturating_duration_since(since);
         let last = self.last_delay.filter(|(_, at)| age(*at) < DELAY_COUNTS);

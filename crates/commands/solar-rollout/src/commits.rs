@@ -77,7 +77,7 @@ impl Commits {
         Self { entries, gap }
     }
 
-    /// Returns an escaped line for each revision, or nothing if these would only repeat the one that was asked for.
+    /// Returns an escaped line for each revision, or nothing if the lines would only repeat the requested revision.
     pub fn lines(&self) -> Vec<String> {
         let is_news = self.entries.len() > 1 || self.entries.iter().any(|it| it.brought_by.is_some());
         // The marks come before the subject, which could imitate them.

@@ -307,7 +307,7 @@ pub struct WorkloadCounts {
 pub struct TargetCounts {
     /// Targets on which it runs.
     pub installed: i32,
-    /// Targets that report, and do not run it yet. `summary` tells those that are updating from those that are behind.
+    /// Targets that report, and do not run it yet. `summary` counts updating Targets and Targets that are behind separately.
     pub installing: i32,
     /// Targets on which it fails, or was suspended or edited.
     pub failed: i32,

@@ -34,9 +34,9 @@ fn choose(all: &[Object], text: &str) -> Result<Object, String> {
     };
     match &all.iter().filter(is_named).collect::<Vec<_>>()[..] {
         [only] => Ok((*only).clone()),
-        [] if all.is_empty() => Err(format!(
-            "`{text}` is no Release or Target, and there are none that you may see: check --context"
-        )),
+        [] if all.is_empty() => {
+            Err(format!("`{text}` is no Release or Target, and none is visible to you: check --context"))
+        }
         [] => {
             let last = text.rsplit('/').next().unwrap_or(text);
             let common = |object: &Object| {

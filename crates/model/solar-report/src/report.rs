@@ -111,7 +111,7 @@ fn combine(flux: Flux<'_>, mut examination: Option<&mut Examination<'_>>) -> Tar
 
 /// Sets the health of `release` from its objects.
 ///
-/// If Helm still waits for these objects, or has given up waiting, the health says what is wrong with them. The message of a failed
+/// If Helm still waits for these objects, or has given up waiting, the health names their fault. The message of a failed
 /// release then begins with that cause.
 fn add_health(release: &mut ReportedChart, inners: &[&HelmRelease], examination: &mut Examination<'_>) {
     release.scaled_to_zero = Some(examination.scaled_to_zero(inners)).filter(|count| *count > 0);

@@ -102,7 +102,7 @@ fn mistake(limits: &GrantLimits) -> Option<String> {
 
 /// Returns the first field of a Release that `limits` do not allow, and what to do.
 ///
-/// No pattern here has `..`, so a new field does not compile until somebody has decided whether a team with limits may use it.
+/// The patterns list every field. A new field thus fails to compile until this function says whether a team with limits may use it.
 fn excess(limits: &GrantLimits, content: &Content) -> Option<String> {
     let Content {
         target_namespace,

@@ -104,7 +104,7 @@ impl<'a> Run<'a> {
             .filter(|untried| self.members[at].changes().any(|(change, _)| untried.includes(change)))
     }
 
-    /// Chooses the first Targets of the stage at `at` from those that already have its untried change.
+    /// Chooses the first Targets of the stage at `at` among the Targets that already have its untried change.
     ///
     /// A Target can have the change before its stage starts, for example after a later commit was reverted.
     pub(super) fn resume_trial(&mut self, at: usize) -> Flow {

@@ -1876,8 +1876,8 @@ spec:
                     type: integer
                   installing:
                     description: >-
-                      Targets that report, and do not run it yet. `summary` tells those that are
-                      updating from those that are behind.
+                      Targets that report, and do not run it yet. `summary` counts updating Targets
+                      and Targets that are behind separately.
                     format: int32
                     maximum: 2147483647.0
                     minimum: -2147483648.0
