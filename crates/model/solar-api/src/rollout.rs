@@ -39,6 +39,11 @@ pub struct Rollout {
     /// How the first revision reaches the Targets: `AtOnce`, the default, or `Staged`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_install: Option<FirstInstall>,
+    /// How many Targets of each stage may be silent before a revision opens, such as `2` or `50%`. The rollout does not
+    /// wait for them. Without it, they count for `maxSilent`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_share")]
+    pub max_offline: Option<IntOrString>,
 }
 
 /// How the first revision of a Release reaches its Targets; `AtOnce` by default, and `Staged` with the defaults `Safe`.

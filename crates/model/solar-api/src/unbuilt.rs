@@ -26,6 +26,18 @@ pub(crate) fn declare(root: &mut JSONSchemaProps) {
             owner.properties.get_or_insert_default().insert("valuesFiles".to_owned(), values_files.clone());
         }
     }
+    if let Some(spec) = field(root, &["spec"]) {
+        let restart_on_config = JSONSchemaProps {
+            type_: Some("boolean".to_owned()),
+            description: Some(
+                "For `solar-controller build`: whether the Pods of manifests and overlays restart when a ConfigMap or Secret \
+                 of their folder changes. It has no effect on a Helm chart."
+                    .to_owned(),
+            ),
+            ..JSONSchemaProps::default()
+        };
+        spec.properties.get_or_insert_default().insert("restartOnConfig".to_owned(), restart_on_config);
+    }
     if let Some(chart) = field(root, &["spec", "chart"]) {
         let one_of = |words: &[&str]| JSONSchemaProps {
             enum_: Some(words.iter().map(|word| JSON((*word).into())).collect()),
@@ -67,6 +79,7 @@ pub(crate) fn refuse(root: &mut JSONSchemaProps) {
     }
     for (owner, rule, message) in [
         (&["spec"][..], "!has(self.valuesFiles)", not_built("valuesFiles")),
+        (&["spec"], "!has(self.restartOnConfig)", not_built("restartOnConfig")),
         (&["spec", "overrides"], "self.all(entry, !has(entry.valuesFiles))", not_built("valuesFiles")),
         (
             &["spec", "chart"],
