@@ -52,8 +52,7 @@ fn a_good_change_soaks_and_goes_on_and_a_bad_one_stops_at_the_canary_until_it_is
         edit(&sim, broken(3)).await;
         pass(Duration::from_hours(1)).await;
         expect(&sim, "BudgetExceeded", &[3, 2, 2]);
-        let cause = "fails on fleet/c-1 (maxFailed: 0): correct the Release, or run `rollout undo`. \
-                     fleet/c-1: It fails on the cluster: simulated: out of memory";
+        let cause = "fails on fleet/c-1 (maxFailed: 0): simulated: out of memory. Correct the Release, or run `rollout undo`";
         assert!(message(&sim).ends_with(cause), "{}", message(&sim));
         assert_eq!(
             (reason(&sim, "Stalled"), command(&sim, &["status"]).await),

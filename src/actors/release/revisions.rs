@@ -49,7 +49,12 @@ pub(super) async fn answer(
         Failure::Halt(halt) => halt,
         Failure::Api(error) => {
             let error = ReconcileError::from(error).redacted();
-            let halt = Halt::Refused(error.to_string());
+            // Pipelines fail on a refusal, so an error that passes by itself must not look like one.
+            let halt = if error.passes() {
+                Halt::Waits(format!("The revision is stored as soon as the API server responds: {error}"))
+            } else {
+                Halt::Refused(error.to_string())
+            };
             *failed = Err(error);
             halt
         }

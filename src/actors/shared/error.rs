@@ -75,6 +75,13 @@ impl ReconcileError {
         }
     }
 
+    /// Returns whether the same request probably succeeds later, without a person.
+    pub fn passes(&self) -> bool {
+        let Self::Api(error) = self else { return false };
+        let is_fault_of_server = matches!(error.problem, Problem::Server { .. }) && self.refusal().is_none();
+        self.is_api_unavailable() || error.problem.is_quiet() || is_fault_of_server
+    }
+
     /// Leaves out messages of the API server that may quote the object.
     pub fn redacted(mut self) -> Self {
         if let Self::Api(error) = &mut self

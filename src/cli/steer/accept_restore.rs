@@ -86,11 +86,9 @@ pub async fn execute(
     let mut releases = Vec::new();
     for name in chosen {
         let release = read(client, &name).await?;
-        // A team may not list the Targets, but the conditions of its Release also say whether a Target holds it.
-        let conditions = release.status.iter().flat_map(|it| &it.conditions);
-        if !held.contains_key(&name)
-            && !conditions.into_iter().any(|it| it.message.contains("accept-restore"))
-        {
+        // A team may not list the Targets, but the status of its Release also says whether a Target holds it.
+        let hold = release.status.as_ref().and_then(|it| it.summary.as_ref()?.hold.as_deref());
+        if !held.contains_key(&name) && hold != Some(HoldReason::Restored.as_str()) {
             return Err(format!("no Target holds Release {name} after a restore, so nothing is accepted"));
         }
         releases.push((name, release));

@@ -3,7 +3,6 @@
 use kube::core::ApiResource;
 use solar_api as api;
 use solar_core::naming::object::ObjectName;
-use solar_core::reporting::escape;
 use solar_core::store::cache::HasTable;
 use solar_core::{
     component, component_version, package_revision, profile, reference_grant, registry, registry_binding,
@@ -132,7 +131,7 @@ fn put_report(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
         let mut cached = target_report::CachedReport::from(report);
         let charts = cached.observation.iter_mut().flat_map(|observation| &mut observation.releases);
         for (chart, reported) in charts.zip(&report.spec.releases) {
-            let message = || target_report::Chart::message_of(reported).map(|it| escape::line(it).into());
+            let message = || target_report::Chart::message_of(reported).map(target_report::Chart::shown);
             chart.message = chart.message.take().or_else(message);
         }
         cached

@@ -282,6 +282,9 @@ pub struct ReleaseSummary {
     /// The reason of `Ready`, unless the Release is ready. A ready Release whose rollouts are paused has `Paused`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The reason in `status.held` of the Target that the condition `Deliverable` names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<String>,
 }
 
 /// Numbers of workloads, measured against what their Release asks for now.

@@ -2,16 +2,10 @@
 
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
-use solar_core::rollout::source::{DIRTY, Source};
+use solar_core::rollout::source::Source;
+pub use solar_core::rollout::source::short_commit as short;
 use solar_core::rollout::{self, CachedRevision};
 use solar_core::store::cache::Cache;
-
-/// Returns the abbreviated `commit`, if it is a hash.
-pub fn short(commit: &str) -> Option<String> {
-    let (hash, suffix) = commit.strip_suffix(DIRTY).map_or((commit, ""), |hash| (hash, DIRTY));
-    let is_valid = hash.bytes().all(|it| it.is_ascii_hexdigit());
-    hash.get(..7).filter(|_| is_valid).map(|start| format!("{start}{suffix}"))
-}
 
 /// Returns the commit that has introduced the ReleaseRevision `name`.
 pub fn of_revision(cache: &Cache, name: &ObjectName) -> Option<String> {
@@ -23,9 +17,10 @@ pub fn describe(revision: &CachedRevision) -> String {
     let (name, detail) = if let Some(commit) = revision.commit.as_deref().and_then(short) {
         (commit, revision.subject.as_deref().map(str::to_owned))
     } else {
-        let version = revision.chosen.as_deref().unwrap_or(&revision.version.chart_version);
-        let base = version.split("+content.").next().unwrap_or(version);
-        (format!("version {base}"), revision.source.and_then(Source::words).map(|it| format!("({it})")))
+        (
+            format!("version {}", revision.plain_version()),
+            revision.source.and_then(Source::words).map(|it| format!("({it})")),
+        )
     };
     format!("{name} {}", detail.unwrap_or_default()).trim_end().to_owned()
 }

@@ -246,24 +246,26 @@ fn the_advice_for_a_silent_cluster_follows_the_problem_of_its_report() {
 }
 
 #[test]
-fn an_approval_names_its_revision() {
-    for (reason, expected) in
-        [("AwaitingApproval", "approve fleet/web --revision r1"), ("OutsideWindow", "status fleet/web")]
-    {
+fn the_command_for_a_rollout_follows_from_its_status() {
+    for (reason, withdrawn, expected) in [
+        ("AwaitingApproval", "r0", "approve fleet/web --revision r1"),
+        ("OutsideWindow", "r0", "status fleet/web"),
+        ("Paused", "r0", "resume fleet/web"),
+        ("Paused", "r1", "status fleet/web"),
+    ] {
         let spec = json!({ "componentVersionRef": { "name": "web-1" }, "rollout": {} });
         let mut release = object(
             "Release",
             "web",
             spec,
-            &["RolledOut", "Ready"].map(|it| [it, "False", reason, "Revision r1 waits"]),
+            &["RolledOut", "Ready"].map(|it| [it, "False", reason, "It waits"]),
         );
-        release["status"]["rollout"] =
-            json!({ "phase": "Staged", "revision": "r1", "stable": "r0", "releaseUID": "web" });
+        release["status"]["rollout"] = json!({ "phase": "Staged", "revision": "r1", "stable": "r0", "releaseUID": "web", "withdrawn": [{ "revision": withdrawn }] });
         let mut cache = Cache::default();
         cache.insert(CachedRelease::from(&serde_json::from_value::<api::Release>(release).unwrap()));
         let facts = Facts { cache: &cache, is_missing: &|_| false, unwritten: &BTreeMap::new() };
         let found = explain(facts, &Object::new("Release", &ObjectName::new("fleet", "web"))).unwrap();
-        assert_eq!(advice::of(&found).command, format!("solar-controller rollout {expected}"));
+        assert_eq!(advice::in_cache(&cache, &found).command, format!("solar-controller rollout {expected}"));
     }
 }
 

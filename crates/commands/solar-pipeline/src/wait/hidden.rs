@@ -11,8 +11,8 @@ use solar_core::store::table::IndexKey;
 use solar_explain::Object;
 
 use super::interest::{Way, Ways};
-use super::objects::UNPROCESSED;
 use super::report::{Item, WaitState};
+use super::tables::{Counts, Hidden};
 use super::view::View;
 use crate::effect::Reach;
 use crate::record::Key;
@@ -65,28 +65,22 @@ pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, item: &mut 
     let may_fail = stages().any(|(spec, it)| it.max_failed.is_some() || !spec.skips.is_empty());
     let only_renders = stages().next().is_some()
         && stages().all(|(spec, it)| it.gate.unwrap_or(spec.gate) == Gate::Rendered);
-    let verdict = match (condition::find(&status.conditions, deliverable::TYPE), status.targets) {
-        _ if has_stages && release.rollout_state().is_none_or(|it| it.phase != RolloutPhase::Complete) => {
-            WaitState::Done
-        }
-        (Some(hold), _) if Need::of(&hold.reason).is_some_and(Need::is_stuck) => {
-            WaitState::Failing(hold.message.clone())
-        }
-        (Some(hold), _) => WaitState::Waiting(hold.message.clone()),
-        _ if summary.is_some_and(|it| it.observed_generation != Some(release.meta.generation)) => {
-            WaitState::Waiting(UNPROCESSED.to_owned())
-        }
-        (_, Some(counts)) if !counts_all(counts) => WaitState::Waiting(UNPROCESSED.to_owned()),
-        (_, Some(TargetCounts { failed: 1.., .. })) if may_fail => {
-            unknown("An excuse for its failures", namespace)
-        }
-        (_, Some(TargetCounts { failed: 1.., .. })) => WaitState::Failing(message.to_owned()),
-        _ if only_renders => WaitState::Done,
-        (_, Some(TargetCounts { installing: 1.., .. })) => WaitState::Waiting(message.to_owned()),
-        (_, Some(TargetCounts { unknown: 0, .. })) => WaitState::Done,
-        _ => unknown("A Target that is silent, or has no report,", namespace),
+    let is_outdated = summary.is_some_and(|it| it.observed_generation != Some(release.meta.generation))
+        || status.targets.is_some_and(|it| !counts_all(it));
+    let hold = condition::find(&status.conditions, deliverable::TYPE);
+    let facts = Hidden {
+        is_open: has_stages && release.rollout_state().is_none_or(|it| it.phase != RolloutPhase::Complete),
+        hold: hold.map(|it| (Need::of(&it.reason), &*it.message)),
+        counts: if is_outdated {
+            Counts::Outdated
+        } else {
+            status.targets.map_or(Counts::Missing, Counts::Current)
+        },
+        message,
+        may_fail,
+        only_renders,
     };
-    verdict.and(removal)
+    facts.decide(|what| unknown(what, namespace)).and(removal)
 }
 
 /// Judges a changed ReferenceGrant by the namespaces that it `reaches`, if one cannot be read and has workloads on the Targets.

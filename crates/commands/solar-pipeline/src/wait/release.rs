@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::Gate;
 use solar_api::conditions::{
     component_version_resolved, deliverable, rolled_out, settings_valid, targets_bound, values_valid,
 };
-use solar_api::{Gate, Stall};
 use solar_core::delivery::reasons::RolloutReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::relations::grant;
@@ -23,6 +23,7 @@ use super::interest::{Way, Ways, is_affected};
 use super::marks::{Mark, WorkloadProgress};
 use super::objects::{Details, UNPROCESSED};
 use super::report::{Item, Tally, WaitState};
+use super::tables::{Rollout, Stages};
 use super::view::View;
 
 pub(super) type Marks = BTreeMap<ObjectName, Mark>;
@@ -61,27 +62,20 @@ fn rolled_out(view: &View<'_>, release: &CachedRelease) -> WaitState {
     let Some(found) = condition::find(&conditions, rolled_out::TYPE).filter(|_| !release.is_undecided) else {
         return unseen;
     };
-    let why = describe(found);
-    let meaning = RolloutReason::named(&found.reason).map(RolloutReason::meaning);
-    if meaning.is_some_and(|it| !it.has_revision) {
-        return WaitState::Failing(why);
-    }
-    let Some(state) = &own.state else { return WaitState::Waiting(why) };
-    // Neither an edit of the ComponentVersion nor an undo changes the generation.
-    if view.wanted(release).is_some_and(|it| it != state.revision)
-        || own.request.as_ref().is_some_and(|it| state.last_request.as_ref() != Some(&it.id))
-    {
-        return unseen;
-    }
-    match state.stall.as_ref().map(|it| &*it.reason) {
-        _ if found.status == "True" => WaitState::Done,
-        _ if rollout::withdrawal(state, &state.revision).is_some() => WaitState::Failed(why),
-        _ if !meaning.is_some_and(|it| it.need.is_stuck()) => WaitState::Waiting(why),
-        // A silent cluster may return, and says nothing against the commit.
-        Some(Stall::SILENT) => WaitState::Waiting(why),
-        Some(Stall::FAILED) | None => WaitState::Failed(why),
-        Some(_) => WaitState::Failing(why),
-    }
+    let rollout = match &own.state {
+        None => Rollout::Missing,
+        // Neither an edit of the ComponentVersion nor an undo changes the generation.
+        Some(state)
+            if view.wanted(release).is_some_and(|it| it != state.revision)
+                || own.request.as_ref().is_some_and(|it| state.last_request.as_ref() != Some(&it.id)) =>
+        {
+            Rollout::Outdated
+        }
+        Some(_) if found.status == "True" => Rollout::Complete,
+        Some(state) if rollout::withdrawal(state, &state.revision).is_some() => Rollout::Withdrawn,
+        Some(state) => Rollout::Open(state.stall.as_ref().map(|it| &*it.reason)),
+    };
+    Stages { reason: RolloutReason::named(&found.reason), why: describe(found), rollout }.decide()
 }
 
 /// Returns the Targets that the stages of `release` do not wait for, each with the field that says so.

@@ -14,9 +14,6 @@ use crate::store::table::IndexKey;
 /// How long the Targets may need after a start to send their deliveries. Until then, missing ones change no count.
 pub const WARM_UP: Duration = Duration::from_mins(2);
 
-/// In the message of `Installed`, the Target and the cause of a failure follow these words.
-pub const QUOTES_FAILURE: &str = ". On Target ";
-
 /// Returns how long to collect deliveries between two counts. A delay in proportion to the number of bindings keeps the
 /// cost of a rollout linear.
 pub fn debounce(cache: &Cache, release: &ObjectName) -> Duration {
@@ -37,7 +34,7 @@ pub(super) fn condition(
     remark: &str,
     failure: Option<(&ObjectName, &str)>,
 ) -> Wanted {
-    let cause = failure.map(|(target, why)| format!("{QUOTES_FAILURE}{target}: {why}")).unwrap_or_default();
+    let cause = failure.map(|(target, why)| format!(". On Target {target}: {why}")).unwrap_or_default();
     let message = format!("Targets: {}{remark}{cause}", WorkloadState::describe(workloads));
     match counts {
         TargetCounts { failed: 1.., .. } => Wanted::no(TYPE, FAILED, message),

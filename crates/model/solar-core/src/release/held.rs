@@ -29,10 +29,10 @@ fn refusal(cache: &Cache, release: &ObjectName, target: &ObjectName) -> Option<S
     reasons.min_by_key(|reason| reason == accepted::UNIQUE_NAME_TAKEN)
 }
 
-/// Returns the condition, or `None` if nothing keeps `release` from its Targets.
+/// Returns the condition with the hold behind it, or `None` if nothing keeps `release` from its Targets.
 ///
 /// The message names one Target and no number, because each change would cost a write.
-pub(super) fn condition(cache: &Cache, release: &ObjectName) -> Option<Wanted> {
+pub(super) fn condition(cache: &Cache, release: &ObjectName) -> Option<(Wanted, Option<HoldReason>)> {
     let bindings = || cache.release_bindings.by(&IndexKey::Release(release.clone()));
     let is_accepted_anywhere = LazyCell::new(|| bindings().any(|binding| !binding.is_refused()));
     let of_targets = HoldReason::ALL.into_iter().find_map(|hold| {
@@ -44,17 +44,14 @@ pub(super) fn condition(cache: &Cache, release: &ObjectName) -> Option<Wanted> {
         let first = targets.next()?;
         let item = first.status.get().held.into_iter().find(|it| it.release == release.to_string())?;
         let others = if targets.next().is_some() { " and others" } else { "" };
-        Some(reason.condition(format!("On Target {}{others}: {}", first.meta.name, message_of(&item))))
+        let message = format!("On Target {}{others}: {}", first.meta.name, message_of(&item));
+        Some((reason.condition(message), Some(hold)))
     });
     of_targets.or_else(|| {
         let first = bindings().next().filter(|_| bindings().all(|binding| lacks_grant(binding)))?;
         let why = condition::find(&first.conditions(), target_resolved::TYPE)?.message.clone();
-        Some(
-            DeliverableReason::NotAccepted.condition(format!(
-                "No Target accepts the Release. ReleaseBinding {}: {why}",
-                first.meta.name
-            )),
-        )
+        let message = format!("No Target accepts the Release. ReleaseBinding {}: {why}", first.meta.name);
+        Some((DeliverableReason::NotAccepted.condition(message), None))
     })
 }
 

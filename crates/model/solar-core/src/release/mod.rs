@@ -32,7 +32,7 @@ pub(crate) mod triggers;
 pub mod versions;
 
 pub use cached::{CachedRelease, RELEASE};
-pub use counts::{QUOTES_FAILURE, WARM_UP, debounce};
+pub use counts::{WARM_UP, debounce};
 pub use lookup::Lookup;
 pub use milestones::{Milestone, RevisionFate};
 pub use plan::{Memory, Next, Plan, Situation, TargetActors, leftovers, plan};

@@ -15,6 +15,7 @@ use crate::delivery::reasons::RolloutReason;
 use crate::discovery::Range;
 use crate::profile;
 use crate::reporting::condition::{self, Wanted};
+use crate::rollout::undone::{self, Known};
 use crate::rollout::{self, CachedRollout, Decision, Failures, Handout, Running, Sample, Stages, blame};
 use crate::store::cache::Cache;
 
@@ -244,7 +245,15 @@ impl Progress<'_> {
     fn pass_gates(&self, stages: &Stages, state: RolloutStatus, memory: &mut Memory) -> Decision {
         memory.roster.follow(&state);
         memory.roster.update(self.cache, self.release);
-        rollout::advance(stages, state, &memory.roster, &mut memory.failures, self.now)
+        let mut decision = rollout::advance(stages, state, &memory.roster, &mut memory.failures, self.now);
+        let (name, roster) = (&self.release.meta.name, &memory.roster);
+        let known =
+            |id: &str| Known::of(rollout::find(self.cache, &rollout::name(name, id)).map(AsRef::as_ref));
+        let told = |state| undone::message(state, stages, roster.workloads(), known);
+        if let Some(message) = decision.state.as_ref().and_then(told) {
+            decision.condition.message = message + &roster.suspended.remark();
+        }
+        decision
     }
 
     /// The open revision goes no further, but it still stalls and is withdrawn if it fails.

@@ -75,7 +75,8 @@ pub fn status(
     }
     status.announced = crate::rollout::announced(release.rollout.as_deref(), &status);
     status.chart = chart_status(cache, release, resolved, &status);
-    match held::condition(cache, &release.meta.name) {
+    let (held, hold) = held::condition(cache, &release.meta.name).unzip();
+    match held {
         None => status.conditions.retain(|condition| condition.type_ != deliverable::TYPE),
         Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
     }
@@ -106,7 +107,7 @@ pub fn status(
         }
     }
     qualify_ready(&mut status);
-    status.summary = summary::of(&status.conditions, workloads, release.is_paused());
+    status.summary = summary::of(&status.conditions, workloads, release.is_paused(), hold.flatten());
     status.effective_unique_name =
         effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
     status.changes = Some(changes::of(cache, release, now));

@@ -5,6 +5,7 @@ use solar_api::conditions::{rolled_out, summary};
 use solar_api::{ReleaseSummary, WorkloadCounts};
 
 use crate::delivery::WorkloadState;
+use crate::delivery::hold_reason::HoldReason;
 use crate::reporting::condition;
 
 /// Returns the summary, or `None` if it would say nothing. No part of it looks healthy while a workload fails.
@@ -12,6 +13,7 @@ pub(super) fn of(
     conditions: &[Condition],
     workloads: Option<WorkloadCounts>,
     is_paused: bool,
+    hold: Option<HoldReason>,
 ) -> Option<ReleaseSummary> {
     let unready = condition::find(conditions, summary::READY).filter(|it| it.status != "True");
     let reason = unready.map(|it| &*it.reason).or(is_paused.then_some(rolled_out::PAUSED));
@@ -22,6 +24,7 @@ pub(super) fn of(
         progress: workloads.map(|counts| format!("{}/{total}", counts.current)),
         workloads,
         reason: reason.map(str::to_owned),
+        hold: hold.map(|it| it.as_str().to_owned()),
     };
     (summary != ReleaseSummary::default()).then_some(summary)
 }
@@ -49,7 +52,7 @@ mod tests {
             let ready = reason.map_or(Wanted::yes("Ready", "Ready", ""), |it| Wanted::no("Ready", it, ""));
             let mut conditions = Vec::new();
             condition::set(&mut conditions, &ready, 1, Timestamp::UNIX_EPOCH);
-            let found = of(&conditions, workloads, is_paused).unwrap_or_default();
+            let found = of(&conditions, workloads, is_paused, None).unwrap_or_default();
             let words: Vec<_> = [found.state, found.progress, found.reason].into_iter().flatten().collect();
             assert_eq!(words.join(" "), expected);
         }

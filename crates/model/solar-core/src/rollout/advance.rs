@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::conditions::rolled_out::{PAUSED, PROGRESSING, WITHDRAWN};
 use solar_api::{CheckReference, RolloutPhase, RolloutStatus, StagePhase, StageRecord, Stall};
 
-use super::begin::{complete, fallbacks, was_stable, withdrawal};
+use super::begin::{complete, fallbacks, withdrawal};
 use super::members::{Members, Position};
 use super::pick::position;
 use super::records::{self, Failures};
@@ -17,6 +17,7 @@ use super::remnants::held_for;
 use super::roster::Roster;
 use super::stages::{OTHERS, Stages};
 use super::tally::listed;
+use super::undone;
 use crate::delivery::State;
 use crate::delivery::reasons::{Need, RolloutReason};
 use crate::naming::object::ObjectName;
@@ -30,9 +31,6 @@ const AFTER_RESTORE: SignedDuration = SignedDuration::from_mins(5);
 const FOR_BINDINGS: SignedDuration = SignedDuration::from_secs(10);
 /// How to end the wait for a Target.
 const SKIP: &str = "to continue without a Target, run `rollout skip`";
-
-/// What `Paused` says about a revision that waits because of its withdrawal.
-pub const APPLIED_AGAIN: &str = "was withdrawn earlier, and is applied again";
 
 /// The next status of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -232,32 +230,19 @@ impl Run<'_> {
 
     fn unless_withdrawn(&self) -> Flow {
         let Some(withdrawal) = withdrawal(&self.state, &self.state.revision) else { return Ok(()) };
-        let retry = if self.stages.are_removed {
-            "add spec.rollout again and run `rollout resume` to try it again"
-        } else {
-            "run `rollout resume` to try it again"
-        };
+        let retry = undone::retry(self.stages);
         if let Some(origin) = &withdrawal.origin {
             return self.waits(
                 RolloutReason::Withdrawn,
                 &format!("{}: change the chart, or {retry}", held_for(origin)),
             );
         }
-        let Some(cause) = &withdrawal.cause else {
-            return self.waits(RolloutReason::Paused, &format!("{APPLIED_AGAIN}: {retry}"));
-        };
-        let to = withdrawal.to.as_ref().unwrap_or(&self.state.stable);
-        let effect = if to.is_empty() {
-            "stays on the Targets that have it, because there is no earlier one".to_owned()
-        } else if was_stable(&self.state, to) {
-            format!("its Targets return to revision {to}")
-        } else {
-            format!(
-                "its Targets return to revision {to} where that has passed their stage, or else to the stable one"
-            )
-        };
-        let what = format!("is withdrawn, and {effect}: change the Release, or {retry}. {cause}");
-        self.waits(RolloutReason::Withdrawn, &what)
+        if withdrawal.cause.is_none() {
+            let what = format!("was withdrawn earlier, and is applied again: {retry}");
+            return self.waits(RolloutReason::Paused, &what);
+        }
+        // The whole message needs the commits from the cache, so `undone::message` replaces this one.
+        self.waits(RolloutReason::Withdrawn, "was taken back")
     }
 
     fn unless_paused(&self) -> Flow {

@@ -7,6 +7,7 @@
 //! | `first` | the first stable revision, from the charts that already run |
 //! | `begin` | what an edit or a request does to the status: new, withdrawn and stable revisions |
 //! | `blame` | the versions that are withdrawn with their revisions |
+//! | `excess`, `undone` | the messages about too many failures, and about a revision that was undone |
 //! | `remnants` | withdrawn charts and values that a later revision still has |
 //! | `leaves`, `change`, `reach` | what a revision changes for each Target, and which Targets are unchanged |
 //! | `untried`, `trial` | the Targets that go first in a later stage |
@@ -28,6 +29,7 @@ pub mod blame;
 mod change;
 mod checks;
 mod events;
+mod excess;
 mod expedite;
 mod first;
 mod leaves;
@@ -48,11 +50,12 @@ mod tally;
 #[cfg(test)]
 mod tests;
 mod trial;
+pub(crate) mod undone;
 mod untried;
 pub(crate) mod variants;
 mod window;
 
-pub use advance::{APPLIED_AGAIN, Decision, Handout, advance};
+pub use advance::{Decision, Handout, advance};
 pub use begin::{Action, Request, begin, stage_takeover, was_stable, withdrawal};
 pub use change::are_alike;
 pub(crate) use checks::open_checks;

@@ -218,3 +218,11 @@ impl Triggers for CachedRevision {
         }
     }
 }
+
+impl CachedRevision {
+    /// Returns the version of its chart, without the hash that `build` appends.
+    pub fn plain_version(&self) -> &str {
+        let version = self.chosen.as_deref().unwrap_or(&self.version.chart_version);
+        version.split("+content.").next().unwrap_or(version)
+    }
+}

@@ -134,6 +134,13 @@ pub fn of_new(cache: &Cache, release: &CachedRelease, version: &CachedComponentV
     })
 }
 
+/// Returns the abbreviated `commit`, if it is a hash.
+pub fn short_commit(commit: &str) -> Option<String> {
+    let (hash, suffix) = commit.strip_suffix(DIRTY).map_or((commit, ""), |hash| (hash, DIRTY));
+    let is_valid = hash.bytes().all(|it| it.is_ascii_hexdigit());
+    hash.get(..7).filter(|_| is_valid).map(|start| format!("{start}{suffix}"))
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

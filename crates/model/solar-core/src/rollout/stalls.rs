@@ -6,6 +6,7 @@ use solar_api::{RolloutPhase, Stall};
 
 use super::advance::{Flow, Run};
 use super::begin::withdraw;
+use super::excess::Excess;
 use super::members::Position;
 use super::pick::position;
 use super::records;
@@ -51,7 +52,7 @@ impl<'a> Run<'a> {
         for (at, tally) in tallies.iter().enumerate() {
             let failed: Vec<_> = tally.failed.iter().collect();
             let is_all = tally.stopped.is_empty();
-            let Some((fails, cause)) = self.beyond_budget(at, tally, &failed, is_all) else { continue };
+            let Some(excess) = self.beyond_budget(at, tally, &failed, is_all) else { continue };
             self.state.stall_time = Some(Time(since));
             // Only another Target can show that the cluster is the cause.
             let is_everywhere = self.lacks_evidence(at, tally) || self.has_first(at, &failed);
@@ -72,9 +73,9 @@ impl<'a> Run<'a> {
             self.note_stall(at, Stall::FAILED, tally.failed.iter().filter(|_| may_skip));
             // After a restart, the Targets may have recovered.
             let is_known = failed.iter().any(|name| self.find(name) != Some(&Position::Unheard));
-            let end = self.undo_in_time(since, is_known.then(|| format!("It {fails}. {cause}")));
+            let end = self.undo_in_time(since, is_known.then(|| excess.past()));
             return self
-                .stall(at, &format!("it {fails}: correct the Release, or run {commands}{end}. {cause}"));
+                .stall(at, &format!("{}. Correct the Release, or run {commands}{end}", excess.present()));
         }
         if let Some(check) = self.open_checks().find(|it| it.has_failed()) {
             self.state.stall_time = Some(Time(since));
@@ -91,10 +92,10 @@ impl<'a> Run<'a> {
         }
         for (at, tally) in tallies.iter().enumerate().filter(|(_, tally)| !tally.stopped.is_empty()) {
             let all: Vec<_> = tally.stopped.iter().copied().chain(&tally.failed).collect();
-            if let Some((fails, cause)) = self.beyond_budget(at, tally, &all, true) {
+            if let Some(excess) = self.beyond_budget(at, tally, &all, true) {
                 self.note_stall(at, Stall::STOPPED, all);
                 return self
-                    .stall(at, &format!("it {fails}: remove the cause, or run `rollout skip`. {cause}"));
+                    .stall(at, &format!("{}. Remove the cause, or run `rollout skip`", excess.present()));
             }
         }
         Ok(())
@@ -117,7 +118,7 @@ impl<'a> Run<'a> {
         String::new()
     }
 
-    /// Returns what to say if the stage at `at` cannot go on because of the Targets in `failed`, and the first cause. `is_all`:
+    /// Returns what to say if the stage at `at` cannot go on because of the Targets in `failed`. `is_all`:
     /// no other Target has a problem.
     fn beyond_budget(
         &self,
@@ -125,7 +126,7 @@ impl<'a> Run<'a> {
         tally: &Tally<'_>,
         failed: &[&ObjectName],
         is_all: bool,
-    ) -> Option<(String, String)> {
+    ) -> Option<Excess> {
         let (first, most) = (failed.first()?, self.stages.list[at].max_failed.of(tally.total));
         let is_last_hope = is_all && tally.pending.is_empty() && self.queue(at).next().is_none();
         let limit = if failed.len() > most {
@@ -137,8 +138,9 @@ impl<'a> Run<'a> {
         } else {
             return None;
         };
-        let fails = format!("fails on {} ({limit})", listed(failed.iter().copied()));
-        Some((fails, format!("{first}: {}", self.why_failed(first))))
+        let targets = listed(failed.iter().copied());
+        let example = (failed.len() > 1).then(|| first.to_string());
+        Some(Excess { targets, limit, example, why: self.why_failed(first) })
     }
 
     fn has_first(&self, at: usize, names: &[&ObjectName]) -> bool {

@@ -311,7 +311,7 @@ pack_fields! {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
         announced, changes, suspended, summary
     }
-    api::ReleaseSummary { state, progress, workloads, reason }
+    api::ReleaseSummary { state, progress, workloads, reason, hold }
     api::WorkloadCounts { current, updating, behind, failed, silent, not_confirmed }
     api::ReleaseChanges { content, version, acceptance }
     api::LastChange { hash, time }

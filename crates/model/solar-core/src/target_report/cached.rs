@@ -137,6 +137,11 @@ impl Chart {
         }
     }
 
+    /// Returns a `message` of a cluster as people read it.
+    pub fn shown(message: &str) -> Box<str> {
+        escape::line(&super::message::unwrapped(message)).into()
+    }
+
     fn of(chart: &api::ReportedChart, health: Health, messages_left: &mut usize) -> Self {
         let digest = |digest: &Option<String>| PayloadHash::of_digest(digest.as_deref()?);
         let (is_installed, is_troubled) =
@@ -179,7 +184,7 @@ impl Chart {
                 .filter(|_| health == Health::Healthy)
                 .and_then(|it| Some(it.since.as_ref()?.0)),
             restarts: restarts.map(Box::new),
-            message: message.map(|message| escape::line(message).into()),
+            message: message.map(Self::shown),
         }
     }
 

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `cached`, `triggers` | the cached part of a report, and the actors that a change affects |
 //! | `health` | what a report shows about Pods, and for which time |
+//! | `message` | the cause within a message of Flux |
 //! | `standing` | whether a report counts: its Target and its age |
 //! | `stopped` | the troubles that go on after a release is scaled to zero |
 //! | `token` | when the agent's token is renewed, and when its expiry is announced |
@@ -13,6 +14,7 @@
 mod cached;
 mod counts;
 mod health;
+pub(crate) mod message;
 mod standing;
 mod stopped;
 mod token;

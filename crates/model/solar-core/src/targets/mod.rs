@@ -46,7 +46,7 @@ pub use base::confirm::{
 };
 pub use base::confirmation::Confirmation;
 pub use base::grace::GracePeriods;
-pub use base::held::{REMOVAL_FOLLOWS, message_of};
+pub use base::held::message_of;
 pub use base::installation::{Installation, Known};
 pub(crate) use base::owned::newest_bootstrap;
 pub use base::plan::{

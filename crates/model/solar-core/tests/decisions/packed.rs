@@ -110,7 +110,7 @@ proptest! {
         comes_back(api::ReleaseStatus {
 rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec![api::StageStatus::default()], ..Default::default() }),
             targets: numbers.2.map(|failed| api::TargetCounts { installed: 1, installing: 2, failed, unknown: 4 }),
-            summary: numbers.2.map(|failed| api::ReleaseSummary { state: a.clone(), progress: b.clone(), workloads: Some(api::WorkloadCounts { failed, behind: 3, ..Default::default() }), reason: None }),
+            summary: numbers.2.map(|failed| api::ReleaseSummary { state: a.clone(), progress: b.clone(), workloads: Some(api::WorkloadCounts { failed, behind: 3, ..Default::default() }), reason: None, hold: a.clone() }),
             observed_generation: None,
             conditions: conditions.clone(),
             effective_unique_name: a.clone(),

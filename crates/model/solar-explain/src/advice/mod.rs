@@ -13,6 +13,7 @@ use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::effect;
+use solar_core::rollout::withdrawal;
 use solar_core::store::cache::Cache;
 
 use crate::cause::{Cause, Explanation, Object};
@@ -47,14 +48,25 @@ impl Advice {
     }
 }
 
-/// Like [`of`], but the objects in `cache` complete the remedy for a stalled rollout, a refused login and a faulty grant.
+/// Like [`of`], but the objects in `cache` complete the remedy for a rollout, a refused login and a faulty grant.
 pub fn in_cache(cache: &Cache, explanation: &Explanation) -> Advice {
     let release = &explanation.object().name;
     let stalled = explanation.stall(cache).and_then(|(state, it)| stall::advice(release, state, it));
     stalled
+        .or_else(|| open_rollout(cache, explanation))
         .or_else(|| login::explained(cache, explanation))
         .or_else(|| faulty_grant(cache, &explanation.cause))
         .unwrap_or_else(|| of(explanation))
+}
+
+/// Returns the remedy for the condition `RolledOut`, for the revision that the Release has now.
+fn open_rollout(cache: &Cache, explanation: &Explanation) -> Option<Advice> {
+    let name = &explanation.object().name;
+    let reason = &*explanation.condition.as_ref().filter(|it| it.type_ == rolled_out::TYPE)?.reason;
+    let state = cache.releases.get(name)?.rollout_state()?;
+    // A withdrawn revision that is applied again counts as paused, but `rollout resume` may need the stages back.
+    let is_withdrawn = reason == rolled_out::PAUSED && withdrawal(state, &state.revision).is_some();
+    Some(rollout_of(name, if is_withdrawn { rolled_out::WITHDRAWN } else { reason }, Some(&state.revision)))
 }
 
 /// Returns the remedy if a grant that was probably meant for a refused reference has a mistake.
@@ -226,15 +238,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         (_, deliverable::AWAITING_CHECK | deliverable::CHECK_FAILED) => return rollout(name, reason),
-        // Only the message knows whether `rollout resume` needs the stages back.
-        (_, rolled_out::PAUSED) if explanation.message.contains(solar_core::rollout::APPLIED_AGAIN) => {
-            return rollout(name, rolled_out::WITHDRAWN);
-        }
-        _ if type_ == rolled_out::TYPE => {
-            // The command is about the revision that the reader sees in the message.
-            let revision = explanation.message.strip_prefix("Revision ").and_then(|it| it.split(' ').next());
-            return rollout_of(name, reason, revision);
-        }
+        _ if type_ == rolled_out::TYPE => return rollout(name, reason),
         _ if type_ == render_task::JOB_FAILED => (
             "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",
             annotate(kind, name, &format!("--overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\"")),
@@ -388,7 +392,7 @@ pub fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) ->
             stalled,
         ),
         rolled_out::OUTSIDE_WINDOW => ("Wait for the window of the stage, or edit it.", "status", waits),
-        rolled_out::AWAITING_APPROVAL => ("Approve the next stage.", "approve", waits),
+        rolled_out::AWAITING_APPROVAL if revision.is_some() => ("Approve the next stage.", "approve", waits),
         rolled_out::AWAITING_CHECK => (
             "Record the result of the check. The command prints the `rollout check` for that, with its revision and scope.",
             "status",
@@ -576,25 +580,6 @@ mod tests {
             ("connection refused", None, "kubectl get --raw '/readyz?verbose'"),
         ] {
             assert_eq!(watch("Target", namespace, cause).command, expected);
-        }
-    }
-
-    #[test]
-    fn a_paused_revision_that_was_withdrawn_is_not_simply_resumed() {
-        let again = format!("Revision r1 {}: add spec.rollout again", solar_core::rollout::APPLIED_AGAIN);
-        for (message, verb) in [("Revision r1 is paused", "resume"), (&*again, "status")] {
-            let object = Object::new("Release", &ObjectName::new("fleet", "web"));
-            let condition = serde_json::json!({
-                "type": rolled_out::TYPE, "status": "False", "reason": rolled_out::PAUSED, "message": message,
-                "lastTransitionTime": "2026-01-01T00:00:00Z",
-            });
-            let explanation = Explanation {
-                path: vec![crate::cause::Step { object, state: "is paused".to_owned(), since: None }],
-                cause: Cause::Idle,
-                message: message.to_owned(),
-                condition: serde_json::from_value(condition).unwrap(),
-            };
-            assert_eq!(of(&explanation).command, format!("solar-controller rollout {verb} fleet/web"));
         }
     }
 }

@@ -1,23 +1,25 @@
 //! What the status of a Release says about Targets that the reader does not see, as a team does.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::ReleaseSummary;
 use solar_api::conditions::{deliverable, installed};
-use solar_core::release::QUOTES_FAILURE;
+use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::store::table::IndexKey;
-use solar_core::targets::REMOVAL_FOLLOWS;
 
 use super::{FleetFinding, Severity};
 use crate::{Snapshot, advice, releases};
 
 /// Returns the severity of a condition of a Release, unless the explanation of that Release covers it.
-fn severity(Condition { type_, reason, message, .. }: &Condition) -> Option<Severity> {
+fn severity(Condition { type_, reason, .. }: &Condition, summary: &ReleaseSummary) -> Option<Severity> {
     match (&**type_, &**reason) {
         // Earlier content may fail while the current one waits for its stage.
-        (installed::TYPE, _) if reason == installed::FAILED || message.contains(QUOTES_FAILURE) => {
+        (installed::TYPE, _)
+            if reason == installed::FAILED || summary.workloads.is_some_and(|it| it.failed > 0) =>
+        {
             Some(Severity::Outage)
         }
         (installed::TYPE, installed::SILENT) => Some(Severity::Warning),
-        (deliverable::TYPE, deliverable::WAITING) if message.contains(REMOVAL_FOLLOWS) => {
+        (deliverable::TYPE, _) if summary.hold.as_deref() == Some(HoldReason::RemovalDelay.as_str()) => {
             Some(Severity::Loss)
         }
         _ => None,
@@ -29,8 +31,10 @@ pub(super) fn of(snapshot: &Snapshot, known: &[FleetFinding]) -> Vec<FleetFindin
     let mut found = Vec::new();
     for release in snapshot.cache.releases.iter() {
         let name = &release.meta.name;
-        for condition in release.status.get().conditions {
-            let Some(severity) = severity(&condition) else { continue };
+        let status = release.status.get();
+        let summary = status.summary.unwrap_or_default();
+        for condition in status.conditions {
+            let Some(severity) = severity(&condition, &summary) else { continue };
             let mut bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(name.clone()));
             // A Target that is losing the Release has no binding.
             let is_unseen = severity == Severity::Loss
@@ -56,22 +60,25 @@ mod tests {
 
     #[test]
     fn a_release_shows_failures_silence_and_removals_on_its_targets() {
-        let (quoted, leaves) = (
-            format!("0 failed{QUOTES_FAILURE}fleet/a: It crashes"),
-            format!("On Target fleet/a: {REMOVAL_FOLLOWS}"),
-        );
-        for (type_, reason, message, expected) in [
-            (installed::TYPE, installed::FAILED, "1 failed", Some(Severity::Outage)),
-            (installed::TYPE, installed::INSTALLING, &quoted, Some(Severity::Outage)),
-            (installed::TYPE, installed::INSTALLING, "0 failed", None),
-            (installed::TYPE, installed::SILENT, "2 unknown", Some(Severity::Warning)),
-            (deliverable::TYPE, deliverable::WAITING, &leaves, Some(Severity::Loss)),
-            (deliverable::TYPE, deliverable::WAITING, "On Target fleet/a: It waits for db", None),
+        for (type_, reason, failed, hold, expected) in [
+            (installed::TYPE, installed::FAILED, 0, "", Some(Severity::Outage)),
+            (installed::TYPE, installed::INSTALLING, 1, "", Some(Severity::Outage)),
+            (installed::TYPE, installed::INSTALLING, 0, "RemovalDelay", None),
+            (installed::TYPE, installed::SILENT, 0, "", Some(Severity::Warning)),
+            (deliverable::TYPE, deliverable::WAITING, 0, "RemovalDelay", Some(Severity::Loss)),
+            (deliverable::TYPE, deliverable::WAITING, 1, "Waiting", None),
         ] {
             let condition = serde_json::json!({
-                "type": type_, "status": "False", "reason": reason, "message": message, "lastTransitionTime": "2026-01-01T00:00:00Z",
+                "type": type_, "status": "False", "reason": reason, "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z",
             });
-            assert_eq!(severity(&serde_json::from_value(condition).unwrap()), expected, "{message}");
+            let workloads = Some(solar_api::WorkloadCounts { failed, ..Default::default() });
+            let summary =
+                ReleaseSummary { workloads, hold: Some(hold.to_owned()), ..ReleaseSummary::default() };
+            assert_eq!(
+                severity(&serde_json::from_value(condition).unwrap(), &summary),
+                expected,
+                "{reason} {hold}"
+            );
         }
     }
 }

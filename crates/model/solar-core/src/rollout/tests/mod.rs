@@ -246,7 +246,11 @@ fn a_crash_begins_a_soak_again_at_most_twice_and_the_third_of_one_container_fail
         &[
             (90, &[90], until(190)),
             (180, &[90, 180], "has crashed twice (OOMKilled)".into()),
-            (270, &[90, 180, 270], "or run `rollout undo`. n/a: On the cluster, the container".into()),
+            (
+                270,
+                &[90, 180, 270],
+                "or run `rollout undo`. (maxFailed: 0): On the cluster, the container".into(),
+            ),
             (369, &[90, 180, 270], "BudgetExceeded".into()),
             (370, &[90, 180, 270], until(470)),
         ],
@@ -292,12 +296,12 @@ fn the_cause_is_named_at_once_and_a_crashing_canary_is_not_offered_for_a_skip() 
     let (stages, seen) = (plain(json!({}), json!({})), Seen { is_tried: true, ..Seen::default() });
     for (fleet, cause, offers_skip) in [
         ("h w", "n/a: a crash", false),
-        ("f w", "n/a: why", false),
-        ("fd w", "n/a: why", true),
+        ("f w", "n/a (maxFailed: 0): why. Correct", false),
+        ("fd w", "n/a (maxFailed: 0): why. Correct", true),
         ("g w", "n/a: a node", true),
     ] {
         let said = seeing(&stages, &mut open(&stages), 1, fleet, &seen);
-        assert!(said.ends_with(cause) && said.contains("rollout skip") == offers_skip, "{fleet}: {said}");
+        assert!(said.contains(cause) && said.contains("rollout skip") == offers_skip, "{fleet}: {said}");
     }
 }
 

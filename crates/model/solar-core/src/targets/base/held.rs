@@ -13,8 +13,6 @@ use crate::reporting::condition::{MAX_NOTE, fit_text};
 
 /// The number of held Releases whose messages the status has room for.
 const MAX_MESSAGES: usize = 20;
-/// How the message of a hold with the reason `RemovalDelay` ends. The status of the Release repeats it.
-pub const REMOVAL_FOLLOWS: &str = ", unless a ReleaseBinding follows soon";
 /// The end of a delay is computed from two clocks, and stored in seconds. So a smaller difference is none.
 const SAME_TIME: SignedDuration = SignedDuration::from_secs(2);
 

@@ -14,7 +14,7 @@ use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::ObjectName;
 use crate::relations::share::Share;
 use crate::render_task::InstalledRelease;
-use crate::targets::base::held::{Cause, REMOVAL_FOLLOWS};
+use crate::targets::base::held::Cause;
 use crate::targets::base::plan::Missing;
 use crate::targets::base::timers::Timers;
 use crate::time::retry;
@@ -290,19 +290,18 @@ impl<'a> Departure<'a> {
     }
 
     fn delayed(&self, facts: &Facts<'_>) -> (Cause, String) {
+        const UNLESS: &str = ", unless a ReleaseBinding follows soon";
         let release = self.release;
         let limit = limit::applying(facts, release, self.entry).filter(|_| !self.is_kept);
         match self.winner {
             Some(_) => (Cause::GivesWay, format!("Release {release} gives way soon")),
             None if matches!(limit, Some(Ok(Share::Count(0) | Share::Percent(0)))) => (
                 Cause::Delay,
-                format!(
-                    "Release {release} is unbound, and its removal waits for a confirmation{REMOVAL_FOLLOWS}"
-                ),
+                format!("Release {release} is unbound, and its removal waits for a confirmation{UNLESS}"),
             ),
             None => (
                 Cause::Delay,
-                format!("Release {release} is unbound, and will be removed from the Target{REMOVAL_FOLLOWS}"),
+                format!("Release {release} is unbound, and will be removed from the Target{UNLESS}"),
             ),
         }
     }
