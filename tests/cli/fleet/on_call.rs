@@ -222,6 +222,8 @@ fn ring(name: &str) -> Value {
 
 #[test]
 fn doctor_does_not_accept_a_stage_that_has_all_targets() {
+    let mut optional = ring("canary");
+    optional["minTargets"] = 0.into();
     for (stages, rings, is_found) in [
         (json!([{ "name": "all" }]), &["canary", "stores"][..], true),
         (json!([{ "name": "all", "batchSize": 1 }]), &["canary", "stores"], true),
@@ -230,6 +232,9 @@ fn doctor_does_not_accept_a_stage_that_has_all_targets() {
         (json!([ring("canary")]), &["canary", "stores"], false),
         (json!([ring("test"), ring("canary")]), &["canary", "stores"], false),
         (json!([{ "name": "all" }]), &["stores"], false),
+        // One switched-off store would stop it.
+        (json!([ring("canary")]), &["canary", "stores", "stores"], true),
+        (json!([optional, { "name": "rest", "maxSilent": 1 }]), &["stores", "stores"], false),
     ] {
         let fleet = Fleet::new(&[]);
         release(&fleet, "shop", json!({ "rollout": { "stages": stages } }), &[]);

@@ -19,6 +19,7 @@ use solar_explain::{Gap, NO_FLUX, Snapshot};
 
 use super::alerts::{self, Monitoring};
 use crate::objects::{self, DoctorFinding, Scope, about, manual, remedy};
+use crate::offline;
 
 const MIB: u64 = 1 << 20;
 const ALL: Scope<'static> = &|_, _| true;
@@ -336,7 +337,9 @@ fn stages(facts: &Facts) -> Found {
     let cache = &facts.snapshot.cache;
     facts.need(&["Release", "ReleaseBinding"])?;
     match objects::stages(cache, ALL) {
-        None => facts.need(&["Target"]).map(|()| objects::canaries(cache)),
+        None => {
+            facts.need(&["Target"]).map(|()| objects::canaries(cache).or_else(|| offline::budgets(cache)))
+        }
         found => Ok(found),
     }
 }

@@ -103,7 +103,8 @@ pub fn stages(cache: &Cache, scope: Scope<'_>) -> Option<DoctorFinding> {
     })
 }
 
-/// Finds Releases with several Targets that are all in one stage. Earlier stages without a Target protect nothing.
+/// Finds Releases with several Targets that are all in one stage. Earlier stages without a Target protect nothing,
+/// unless they have `minTargets: 0`.
 pub fn canaries(cache: &Cache) -> Option<DoctorFinding> {
     let releases = cache.releases.iter().filter(|release| {
         let Some(Ok(stages)) = release.rollout.as_ref().map(|it| &it.stages) else { return false };
@@ -111,7 +112,9 @@ pub fn canaries(cache: &Cache) -> Option<DoctorFinding> {
         let names: BTreeSet<_> = bindings.map(|it| &it.target).collect();
         let targets = names.iter().filter_map(|name| cache.targets.get(name));
         let positions: Vec<_> = targets.map(|it| stages.of(&it.labels)).collect();
-        positions.len() > 1 && positions.iter().all(|it| *it == positions[0])
+        positions.len() > 1
+            && positions.iter().all(|it| *it == positions[0])
+            && !stages.replaces_canary(positions[0])
     });
     let message = "with all Targets in one stage, so no canary tries a change first";
     about(releases.map(|it| &it.meta.name), "Release", message, |_| {

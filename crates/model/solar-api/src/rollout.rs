@@ -39,8 +39,8 @@ pub struct Rollout {
     /// How the first revision reaches the Targets: `AtOnce`, the default, or `Staged`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_install: Option<FirstInstall>,
-    /// How many Targets of each stage may be silent before a revision opens, such as `2` or `50%`. The rollout does not
-    /// wait for them. Without it, they count for `maxSilent`.
+    /// How many Targets of each stage may already be silent when a revision opens, such as `2` or `50%`. They get the
+    /// revision once it is stable. Without it, they count for `maxSilent`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_share")]
     pub max_offline: Option<IntOrString>,
@@ -122,7 +122,7 @@ pub struct Stage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gate: Option<Gate>,
     /// The rollout stalls while the stage has fewer Targets. By default, a stage that never had one is skipped.
-    /// `Safe` gives 1 to a stage with a selector.
+    /// With 0, one Target of a later stage goes first instead. `Safe` gives 1 to a stage with a selector.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub min_targets: Option<i32>,

@@ -60,6 +60,14 @@ pub struct RolloutStatus {
     /// Identifies the names and selectors of the stages that the cursor refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stages_hash: Option<String>,
+    /// When the revision opened. Only a rollout with `maxOffline` records it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub open_time: Option<Time>,
+    /// When the first revision after the stable one opened. Only a rollout with `maxOffline` records it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub first_open_time: Option<Time>,
     /// When the current batch started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
@@ -318,7 +326,7 @@ pub struct StageStatus {
     pub pending: i32,
     /// Targets that fail, or have missed the deadline.
     pub failed: i32,
-    /// Targets that are silent, suspended or without a report.
+    /// Targets that are silent, offline, suspended or without a report.
     pub silent: i32,
     /// Targets that the revision does not change. Nothing waits for them.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -34,6 +34,7 @@ pub fn forms() -> Vec<(&'static str, &'static str, Value, Value, &'static str)> 
         in_stage("batchSize", json!("99%"), json!("1x%"), SHARE),
         in_stage("maxFailed", json!("100%"), json!("101%"), SHARE),
         in_stage("maxSilent", json!("10%"), json!("2.5%"), SHARE),
+        ("Release", "/rollout", json!({ "maxOffline": "50%" }), json!({ "maxOffline": "half" }), SHARE),
         ("Release", "/maxUninstalls", json!(3), json!("3"), SHARE),
         ("Release", "/maxUninstalls", json!("0%"), json!("x%"), SHARE),
         ("Release", "/chart", chart("oci://r.example/web"), chart("r.example/web"), CHART_URL),

@@ -140,6 +140,7 @@ fn rollout() -> Value {
         "skips": [{ "revision": "r2", "target": "a/b", "time": "2026-01-02T03:04:05Z", "by": "a" }],
         "expedite": expedite(),
         "undoAfter": "5m",
+        "maxOffline": "50%",
         "firstInstall": "Staged",
     })
 }
@@ -153,7 +154,7 @@ fn rollout_status() -> Value {
     json!({
         "phase": "Staged", "revision": "r2", "stable": "r1", "previous": "r0", "stage": "canary", "cursor": "a/c",
         "previousCursor": "a/b", "stagesHash": "s1", "batchTime": time, "soakTime": time, "restoreTime": time,
-        "releaseUID": "uid", "awaitsApproval": "rest", "progress": "4/10",
+        "openTime": time, "firstOpenTime": time, "releaseUID": "uid", "awaitsApproval": "rest", "progress": "4/10",
         "stages": [{ "name": "canary", "total": 10, "done": 4, "pending": 3, "failed": 2, "silent": 1, "unchanged": 1 }],
         "fallbacks": [{ "stage": "rest", "revision": "r9" }],
         "stall": { "stage": "canary", "reason": "Failed", "targets": ["a/b"] },

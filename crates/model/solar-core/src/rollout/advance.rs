@@ -43,7 +43,7 @@ pub struct Decision {
     pub wake_after: Option<Duration>,
     /// Who may take the revision, once the status is stored.
     pub handout: Handout,
-    /// The stages that this step skips, because they never had a Target.
+    /// The stages that this step skips, because they never had a Target. Stages with `minTargets: 0` are left out.
     pub empty_stages: Vec<String>,
     /// The checks that the revision has yet to pass.
     pub open_checks: Vec<CheckReference>,
@@ -85,6 +85,7 @@ pub fn advance(
     };
     let mut condition = run.decide();
     condition.message.push_str(&roster.suspended.remark());
+    condition.message.push_str(&super::offline::remark(&roster.offline));
     let handout = run.handout(&condition);
     let open_checks =
         run.open_checks().filter(|_| run.unless_withdrawn().is_ok()).map(|it| it.check.clone()).collect();
@@ -390,6 +391,7 @@ impl Run<'_> {
                 (record.phase, record.unproven) = (StagePhase::Passed, true);
             } else if !records::is_used(record)
                 && record.name != OTHERS
+                && !self.stages.list[at].may_be_empty
                 && position(self.stages, &self.state) < Some(at)
             {
                 self.empty_stages.push(record.name.clone());
@@ -409,7 +411,8 @@ impl Run<'_> {
             if self.lacks_evidence(at, &tally) {
                 let why =
                     "no Target has shown that it works: reconnect one, or run `rollout skip` for all of them";
-                self.note_stall(at, Stall::SILENT, tally.silent.iter().map(|it| it.0));
+                let unknown = tally.silent.iter().map(|it| it.0).chain(tally.offline.iter().copied());
+                self.note_stall(at, Stall::SILENT, unknown);
                 return self.stall(at, why);
             }
             self.soak(at, &tally)?;

@@ -151,6 +151,8 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         earlier: old.earlier,
         fallbacks: old.fallbacks,
         stages_hash: old.stages_hash,
+        open_time: old.open_time,
+        first_open_time: old.first_open_time,
         batch_time: Some(Time(now)),
         release: old.release,
         release_uid: old.release_uid,
@@ -176,6 +178,10 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
             withdraw(&mut state, &open, None, "The Release was set back", now);
         }
         note_passed_stages(&mut state);
+        state.open_time = None;
+        if open == state.stable {
+            state.first_open_time = Some(Time(now));
+        }
         wanted.clone_into(&mut state.revision);
         state.records.clear();
         restart(&mut state, now);
@@ -194,6 +200,7 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
         other.cause = None;
     }
     state.stages_hash = (state.phase != RolloutPhase::Complete).then(|| stages.hash.clone());
+    super::offline::note_opening(&mut state, stages, now);
     super::expedite::apply(&mut state, stages.expedite.as_ref());
     state
 }
@@ -255,4 +262,5 @@ pub(super) fn complete(state: &mut RolloutStatus, had_no_targets: bool, now: Tim
     restart(state, now);
     (state.phase, state.without_health) = (RolloutPhase::Complete, without_health);
     (state.stages_hash, state.batch_time, state.records) = (None, None, Vec::new());
+    (state.open_time, state.first_open_time) = (None, None);
 }

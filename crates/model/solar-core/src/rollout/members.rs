@@ -24,6 +24,8 @@ pub(crate) enum Position {
     Waiting(i64),
     /// It lacks the revision, and cannot take it now. With the predicate that says why.
     Absent(&'static str),
+    /// It was silent before the revision opened, and gets no batch.
+    Offline,
     /// It was given the revision, and has not passed the gate. With the time since which it has been behind.
     Open(State, Option<Timestamp>),
     /// It has passed the gate. With the time that its report covers, if that shows the revision as healthy.
@@ -38,8 +40,10 @@ pub(crate) struct Members {
     pub(super) all: BTreeMap<ObjectName, Position>,
     /// The Targets that need a batch.
     pub(super) waiting: BTreeSet<ObjectName>,
-    /// The Targets that are neither done nor simply waiting.
+    /// The Targets that are neither done, offline nor simply waiting.
     pub(super) open: BTreeSet<ObjectName>,
+    /// The Targets that are offline.
+    pub(super) offline: BTreeSet<ObjectName>,
     /// The Targets that are done, the oldest report first.
     pub(super) done: BTreeSet<(Option<Timestamp>, ObjectName)>,
     /// The open Targets whose clusters have not begun to install the revision.
@@ -74,6 +78,7 @@ impl Members {
         self.leave_group(name);
         match self.all.remove(name) {
             Some(Position::Unchanged) => self.unchanged -= 1,
+            Some(Position::Offline) => drop(self.offline.remove(name)),
             Some(Position::Done(time)) => drop(self.done.remove(&(time, name.clone()))),
             Some(Position::DoneAnyway) => drop(self.done.remove(&(None, name.clone()))),
             Some(_) => drop((self.waiting.remove(name), self.open.remove(name))),
@@ -91,6 +96,7 @@ impl Members {
         self.unchanged += usize::from(position == Position::Unchanged);
         match position {
             Position::Unchanged => false,
+            Position::Offline => self.offline.insert(name.clone()),
             Position::Done(time) => self.done.insert((time, name.clone())),
             Position::DoneAnyway => self.done.insert((None, name.clone())),
             Position::Waiting(_) => self.waiting.insert(name.clone()),
@@ -179,7 +185,7 @@ impl Members {
         matches!(self.all.get(name), Some(Position::Done(_) | Position::DoneAnyway))
     }
 
-    /// Returns the Targets that are neither done nor simply waiting.
+    /// Returns the Targets that are neither done, offline nor simply waiting.
     pub(super) fn unfinished(&self) -> impl Iterator<Item = (&ObjectName, &Position)> {
         self.open.iter().filter_map(|name| self.all.get_key_value(name))
     }

@@ -12,6 +12,7 @@
 //! | `leaves`, `change`, `reach` | what a revision changes for each Target, and which Targets are unchanged |
 //! | `untried`, `trial` | the Targets that go first in a later stage |
 //! | `suspended` | the suspended Targets that lack a change |
+//! | `offline` | the Targets that were silent before a revision opened |
 //! | `advance`, `batches`, `soak`, `stalls` | the gates, and the next status |
 //! | `expedite` | whether an urgent revision skips its waits |
 //! | `checks` | how RolloutChecks gate the stages |
@@ -34,6 +35,7 @@ mod expedite;
 mod first;
 mod leaves;
 pub(crate) mod members;
+mod offline;
 mod pick;
 mod reach;
 mod records;

@@ -26,6 +26,8 @@ pub(crate) struct Stage {
     pub is_manual: bool,
     pub checks: Vec<String>,
     pub min_targets: usize,
+    /// Whether it states `minTargets: 0`, so that it is no mistake if it has no Target.
+    pub may_be_empty: bool,
     pub batch: Share,
     pub batch_interval: Option<SignedDuration>,
     pub window: Option<Window>,
@@ -38,6 +40,11 @@ pub(crate) struct Stage {
 fn duration(field: &str, text: Option<&str>) -> Result<Option<SignedDuration>, String> {
     let wrong = || format!("{field} is not a duration: write it like 90s, 1h30m or 2d");
     text.map(|text| duration::parse(text).ok_or_else(wrong)).transpose()
+}
+
+fn share(field: &str, value: Option<&IntOrString>) -> Result<Option<Share>, String> {
+    let wrong = || format!("{field} is neither a count nor 0% to 100%");
+    value.map(|value| Share::parse(value).ok_or_else(wrong)).transpose()
 }
 
 /// Parses `NAMESPACE/NAME`, or a `NAME` in `namespace`.
@@ -53,10 +60,6 @@ impl Stage {
     }
 
     fn parse(stage: &api::Stage, gate: api::Gate) -> Result<Self, String> {
-        let share = |field: &str, value: &Option<IntOrString>, default| match value {
-            None => Ok(default),
-            Some(value) => Share::parse(value).ok_or(format!("{field} is neither a count nor 0% to 100%")),
-        };
         if let Some(selector) = &stage.target_selector {
             selector::validate(selector).map_err(|error| format!("targetSelector.{error}"))?;
             // A label without a value is dropped by the API server. The canary would then be the whole fleet.
@@ -66,7 +69,7 @@ impl Stage {
                 );
             }
         }
-        let batch = share("batchSize", &stage.batch_size, Share::Percent(100))?;
+        let batch = share("batchSize", stage.batch_size.as_ref())?.unwrap_or(Share::Percent(100));
         if matches!(batch, Share::Count(0) | Share::Percent(0)) {
             return Err("batchSize is zero: raise it, or set spec.rollout.paused".to_owned());
         }
@@ -77,6 +80,7 @@ impl Stage {
             checks: stage.checks.clone(),
             gate: stage.gate.unwrap_or(gate),
             min_targets: usize::try_from(stage.min_targets.unwrap_or_default()).unwrap_or_default(),
+            may_be_empty: stage.min_targets == Some(0),
             batch,
             batch_interval: duration("batchInterval", stage.batch_interval.as_deref())?,
             window: stage
@@ -85,8 +89,8 @@ impl Stage {
                 .map(Window::parse)
                 .transpose()
                 .map_err(|why| format!("window.{why}"))?,
-            max_failed: share("maxFailed", &stage.max_failed, Share::Count(0))?,
-            max_silent: share("maxSilent", &stage.max_silent, Share::Count(0))?,
+            max_failed: share("maxFailed", stage.max_failed.as_ref())?.unwrap_or(Share::Count(0)),
+            max_silent: share("maxSilent", stage.max_silent.as_ref())?.unwrap_or(Share::Count(0)),
             deadline: duration("deadline", stage.deadline.as_deref())?,
             soak: duration("soak", stage.soak.as_deref())?,
         })
@@ -109,6 +113,7 @@ pub struct Stages {
     /// The entry for an urgent revision.
     pub(super) expedite: Option<api::Expedite>,
     pub(super) undo_after: Option<SignedDuration>,
+    pub(super) max_offline: Option<Share>,
     /// The last one selects all Targets.
     pub(crate) list: Vec<Stage>,
     /// Identifies the names and selectors.
@@ -166,6 +171,7 @@ impl Stages {
             skips: rollout.skips.clone(),
             expedite: rollout.expedite.clone(),
             undo_after: duration("spec.rollout.undoAfter", rollout.undo_after.as_deref())?,
+            max_offline: share("spec.rollout.maxOffline", rollout.max_offline.as_ref())?,
             list,
             hash,
         })
@@ -177,11 +183,30 @@ impl Stages {
         self.list.iter().position(selects).unwrap_or(self.list.len() - 1)
     }
 
-    /// Returns the stages of the spec that select none of these Targets, and are skipped.
+    /// Returns the stages of the spec that select none of these Targets, and are skipped. Stages with `minTargets: 0` are left out.
     pub fn empty<'a>(&self, targets: impl Iterator<Item = &'a BTreeMap<String, String>>) -> Vec<&str> {
         let used: BTreeSet<_> = targets.map(|labels| self.of(labels)).collect();
-        let empty = (0..self.list.len()).filter(|at| !used.contains(at));
+        let empty = (0..self.list.len()).filter(|at| !used.contains(at) && !self.list[*at].may_be_empty);
         empty.map(|at| self.name(at)).filter(|name| *name != OTHERS).collect()
+    }
+
+    /// Returns whether one Target of the stage at `position` goes first if the earlier stages have no Target.
+    pub fn replaces_canary(&self, position: usize) -> bool {
+        self.list[position].gate == api::Gate::Installed
+            && self.list[..position].iter().any(|it| it.may_be_empty)
+    }
+
+    /// Returns whether `maxOffline` is not set, and one silent Target would stall a stage that has several of these `targets`.
+    pub fn lack_offline_budget<'a>(
+        &self,
+        targets: impl Iterator<Item = &'a BTreeMap<String, String>>,
+    ) -> bool {
+        let mut sizes = vec![0; self.list.len()];
+        targets.for_each(|labels| sizes[self.of(labels)] += 1);
+        let stalls = |(stage, size): (&Stage, usize)| {
+            size > 1 && stage.gate == api::Gate::Installed && stage.max_silent.of(size) == 0
+        };
+        self.max_offline.is_none() && self.list.iter().zip(sizes).any(stalls)
     }
 
     /// Returns the Targets that the revision of `state` does not wait for.
@@ -222,6 +247,29 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_stage_of_several_reporting_targets_needs_a_budget_for_an_offline_one() {
+        for (stage, max_offline, targets, expected) in [
+            (json!({ "name": "a" }), None, 2, true),
+            (json!({ "name": "a" }), None, 1, false),
+            (json!({ "name": "a" }), Some(0), 2, false),
+            (json!({ "name": "a", "gate": "Rendered" }), None, 2, false),
+            (json!({ "name": "a", "maxSilent": "10%" }), None, 9, true),
+            (json!({ "name": "a", "maxSilent": "10%" }), None, 10, false),
+        ] {
+            let rollout = json!({ "stages": [stage], "maxOffline": max_offline });
+            let stages = Stages::parse(&serde_json::from_value(rollout.clone()).unwrap()).unwrap();
+            let labels = vec![BTreeMap::new(); targets];
+            assert_eq!(stages.lack_offline_budget(labels.iter()), expected, "{rollout} {targets}");
+        }
+    }
+
+    #[test]
+    fn a_negative_budget_for_offline_targets_is_named() {
+        let fault = Stages::parse(&serde_json::from_value(json!({ "maxOffline": -1 })).unwrap()).unwrap_err();
+        assert!(fault.starts_with("spec.rollout.maxOffline is neither"), "{fault}");
+    }
 
     #[test]
     fn a_wrong_stage_is_named() {

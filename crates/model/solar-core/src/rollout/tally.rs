@@ -30,6 +30,8 @@ pub(super) struct Tally<'a> {
     /// not remembered, and never withdraw the revision.
     pub stopped: Vec<&'a ObjectName>,
     pub silent: Vec<(&'a ObjectName, &'static str)>,
+    /// The offline Targets within `maxOffline`. Further ones count as silent.
+    pub offline: Vec<&'a ObjectName>,
 }
 
 /// Returns the first few of `names`, and the number of the others.
@@ -199,6 +201,11 @@ impl<'a> Run<'a> {
                 _ => drop(tally.pending.insert(name)),
             }
         }
+        let mut offline =
+            members.offline.iter().filter(|name| counts(name) && tally.failed.binary_search(name).is_err());
+        let most = self.stages.max_offline.map_or(0, |it| it.of(tally.total));
+        tally.offline = offline.by_ref().take(most).collect();
+        tally.silent.extend(offline.map(|name| (name, "is offline, and maxOffline has no room for it")));
         // In a large stage, some node always fails. Beyond the budget, the stage waits for them.
         let troubled = degraded.len() + tally.stopped.len() + tally.failed.len();
         if tally.done > 0 && troubled <= self.stages.list[at].max_failed.of(tally.total) {
@@ -213,9 +220,10 @@ impl<'a> Run<'a> {
     pub(super) fn count(&mut self) {
         let number = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
         let stages = (0..self.stages.list.len()).map(|at| {
-            let Tally { total, done, pending, failed, stopped, silent } = self.tally(at);
+            let Tally { total, done, pending, failed, stopped, silent, offline } = self.tally(at);
+            let silent = silent.len() + offline.len();
             let [total, done, pending, failed, silent] =
-                [total, done, pending.len(), failed.len() + stopped.len(), silent.len()].map(number);
+                [total, done, pending.len(), failed.len() + stopped.len(), silent].map(number);
             let unchanged = number(self.members[at].unchanged);
             let (total, unchanged) = (total + unchanged, (unchanged > 0).then_some(unchanged));
             StageStatus {

@@ -59,7 +59,10 @@ impl<'a> Run<'a> {
                     Some(Position::Done(_)) => first.silent = false,
                     _ => {}
                 }
-                let is_out = matches!(position, None | Some(Position::Absent(_) | Position::Unchanged));
+                let is_out = matches!(
+                    position,
+                    None | Some(Position::Absent(_) | Position::Offline | Position::Unchanged)
+                );
                 stage.gate == Gate::Installed
                     && !self.skipped.contains(&name)
                     && (!is_out || self.failures.stages.contains_key(&name))
@@ -92,7 +95,7 @@ impl<'a> Run<'a> {
 
     /// Returns what has to go to one Target first in the stage at `at`, if anything. Only the `witnesses` first stages count as proof.
     fn untried(&self, at: usize, witnesses: usize) -> Option<Untried> {
-        let is_later = self.records[..at].iter().any(records::is_used);
+        let is_later = self.records[..at].iter().any(records::is_used) || self.stages.replaces_canary(at);
         if !is_later || self.stages.list[at].gate != Gate::Installed {
             return None;
         }

@@ -153,7 +153,8 @@ pub fn forecast<'a>(
             tried.extend(chosen.iter().map(|it| it.1));
             (!chosen.is_empty()).then_some(chosen)
         };
-        if earlier > 0 && stages.list[*at].gate == Gate::Installed && members.len() > 1 {
+        let is_later = earlier > 0 || stages.replaces_canary(*at);
+        if is_later && stages.list[*at].gate == Gate::Installed && members.len() > 1 {
             let first: Vec<_> = std::iter::from_fn(round).flatten().map(|it| it.0.clone()).collect();
             found.extend((!first.is_empty()).then(|| (stages.name(*at), first)));
         }

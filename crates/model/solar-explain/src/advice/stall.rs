@@ -32,7 +32,17 @@ pub(super) fn advice(release: &ObjectName, state: &RolloutStatus, stall: &Stall)
         }
         Stall::SILENT | Stall::MISSING => {
             let fix = "Bring the Targets back, or resume them if they are suspended. Only run the command to go on without them.";
-            Some(Advice::new(fix, skip?, PAGE))
+            // Only a rollout with `maxOffline` has this time.
+            let budget = match (&*stall.reason, &state.open_time) {
+                (Stall::MISSING, _) => "",
+                (_, None) => {
+                    " Set spec.rollout.maxOffline, so that later revisions do not wait for switched-off clusters."
+                }
+                (_, Some(_)) => {
+                    " maxOffline does not excuse a Target that a change may have cut off, or the whole first stage."
+                }
+            };
+            Some(Advice::new(format!("{fix}{budget}"), skip?, PAGE))
         }
         // Skipping a Target that gets no chart would leave that cause in place.
         _ => None,
@@ -51,6 +61,19 @@ mod tests {
     fn no_undo_is_offered_for_the_stable_revision() {
         let stall = Stall { reason: Stall::FAILED.to_owned(), ..Stall::default() };
         assert_eq!(advice(&ObjectName::new("f", "web"), &state("r1"), &stall), None);
+    }
+
+    #[test]
+    fn a_stall_for_silence_suggests_max_offline_unless_the_rollout_has_it() {
+        let opened = serde_json::from_str(r#""2026-01-02T03:04:05Z""#).unwrap();
+        for (reason, open_time, expected) in
+            [(Stall::SILENT, None, true), (Stall::SILENT, Some(opened), false), (Stall::MISSING, None, false)]
+        {
+            let stall = Stall { reason: reason.to_owned(), targets: vec!["f/a".into()], ..Stall::default() };
+            let state = RolloutStatus { open_time, ..state("r0") };
+            let fix = advice(&ObjectName::new("f", "web"), &state, &stall).unwrap().fix;
+            assert_eq!(fix.contains("Set spec.rollout.maxOffline"), expected, "{fix}");
+        }
     }
 
     #[test]

@@ -1,15 +1,18 @@
 //! Compares what each Target has with the stable and the open revision.
 
+use solar_api::Gate;
+
 use super::{Roster, Way};
-use crate::delivery::{Delivery, State};
+use crate::delivery::{Contact, Delivery, State};
 use crate::naming::object::ObjectName;
-use crate::rollout;
 use crate::rollout::change::Step;
 use crate::rollout::members::Position;
 use crate::rollout::reach::{Effect, Reach};
 use crate::rollout::untried::Fitness;
+use crate::rollout::{self, Stages};
 use crate::store::cache::Cache;
 use crate::store::journal::Bookmark;
+use crate::target_report::Silence;
 use crate::targets::CachedTarget;
 
 impl Roster {
@@ -46,7 +49,8 @@ impl Roster {
         let entry = rollout::installed(cache, release, name).filter(|it| !it.presence().has_begun_removal());
         let has = entry.and_then(|it| rollout::find(cache, it.revision.as_ref()?));
         // An absent Target that has only missed stable revisions has tried nothing, and catches up without this rollout.
-        let is_absent = target.suspended || matches!(members.all.get(name), Some(Position::Absent(_)));
+        let is_absent = target.suspended
+            || matches!(members.all.get(name), Some(Position::Absent(_) | Position::Offline));
         let state = cache.releases.get(release).and_then(|it| it.rollout_state());
         let due = reach.stable().filter(|stable| {
             let was_stable = |id: &str| state.is_some_and(|state| rollout::was_stable(state, id));
@@ -66,6 +70,29 @@ impl Roster {
             Effect::Unchanged => members.set(name, Some(Position::Unchanged)),
             Effect::Watched => {}
         }
+    }
+
+    /// Notes whether a Target that was just compared is offline, and lacks the current content.
+    pub(super) fn note_offline(
+        &mut self,
+        stages: &Stages,
+        target: &CachedTarget,
+        delivery: Option<&Delivery>,
+    ) {
+        let (name, at) = (&target.meta.name, stages.of(&target.labels));
+        let is_unreached = |it: &Delivery| {
+            matches!(it.contact, Contact::Lost(Silence::Since(_) | Silence::NeverReported))
+                && !(it.seen.is_tried && it.content.as_deref() == self.basis.content.as_deref())
+        };
+        let is_offline = match self.stages[at].all.get(name) {
+            Some(Position::Offline) => true,
+            // It has got the stable revision, and its cluster has yet to fetch that.
+            Some(Position::Open(..)) if self.way == Way::AtOnce && !target.suspended => {
+                stages.list[at].gate == Gate::Installed && delivery.is_some_and(is_unreached)
+            }
+            _ => false,
+        };
+        self.offline.extend(is_offline.then(|| name.clone()));
     }
 
     /// Notes whether a suspended Target lacks a change. Its delivery only shows that once the change is meant for it.

@@ -14,6 +14,7 @@ use solar_api::{
 
 pub(crate) use self::membership::members;
 use self::membership::{absence, bindings, is_member};
+use super::offline::Opening;
 use super::reach::Reach;
 use super::suspended::Suspended;
 use crate::delivery::{Checks, Contact, Count, Delivery, Seen, State, WorkloadState};
@@ -62,6 +63,10 @@ pub struct Roster {
     /// The Targets that an open rollout changes.
     reach: Option<Reach>,
     pub(crate) suspended: Suspended,
+    /// When the revision has opened, if the rollout has `maxOffline`.
+    opening: Option<Opening>,
+    /// The offline Targets that lack the current content, if the rollout has `maxOffline`.
+    pub(super) offline: BTreeSet<ObjectName>,
     /// Whether the Release has no stable revision yet.
     is_first: bool,
     /// The Targets whose part in a batch, or whose report, has changed since the last update.
@@ -93,6 +98,8 @@ struct Basis {
     content: Option<String>,
     /// The hash of the stages, and for each its gate and whether it has a window.
     stages: Option<(String, Vec<(Gate, bool)>)>,
+    /// Whether the rollout has `maxOffline`.
+    tolerates_offline: bool,
     /// Whether the controller may not read some reports.
     is_hidden: bool,
     /// The ReferenceGrants for the Release's namespace, if one of them has limits.
@@ -196,8 +203,9 @@ impl Roster {
             RolloutPhase::Staged => Way::Staged(state.stable.clone()),
         };
         self.outdated.take_if(|_| way == Way::AtOnce);
-        if std::mem::replace(&mut self.way, way) != self.way {
-            self.bookmark = Bookmark::default();
+        let opening = Opening::of(state).filter(|_| matches!(way, Way::Staged(_)));
+        if (&self.way, &self.opening) != (&way, &opening) {
+            (self.way, self.opening, self.bookmark) = (way, opening, Bookmark::default());
         }
     }
 
@@ -255,6 +263,7 @@ impl Roster {
             stages: stages.map(|stages| {
                 (stages.hash.clone(), stages.list.iter().map(|it| (it.gate, it.window.is_some())).collect())
             }),
+            tolerates_offline: stages.is_some_and(|it| it.max_offline.is_some()),
             is_hidden,
         };
         if self.basis != basis {
@@ -294,10 +303,12 @@ impl Roster {
         stages: Option<&Stages>,
         name: ObjectName,
     ) {
-        let (state, content, release) = (release.rollout_state(), &release.content, &release.meta.name);
+        let cached = release;
+        let (state, content, release) = (cached.rollout_state(), &cached.content, &cached.meta.name);
         let earlier = self.entries.remove(&name).inspect(|earlier| self.add(earlier, -1));
         self.failed.remove(&name);
         self.suspended.remove(&name);
+        self.offline.remove(&name);
         if let Some(reach) = &mut self.reach {
             reach.remove(&name);
         }
@@ -326,8 +337,14 @@ impl Roster {
         let place = stages.filter(|_| is_member).map(|stages| {
             let at = stages.of(&target.labels);
             let absence = absence(target, delivery.as_ref(), &stages.list[at]);
-            if absence.is_some() || !self.stages[at].contains(&name) {
+            let is_offline = !target.suspended
+                && stages.list[at].gate == Gate::Installed
+                && self.opening.as_ref().is_some_and(|it| it.is_offline(cache, cached, target));
+            if is_offline || absence.is_some() || !self.stages[at].contains(&name) {
                 self.take_back(&name);
+            }
+            if is_offline {
+                return (at, Position::Offline);
             }
             let has = || rollout::installed(cache, release, &name)?.revision.as_deref();
             let catches_up = self.way == Way::AtOnce && stages.list[at].window_of_clusters().is_some();
@@ -348,6 +365,9 @@ impl Roster {
             self.place(&name, place);
         }
         self.compare(cache, release, target, delivery.as_ref());
+        if let Some(stages) = stages.filter(|_| self.basis.tolerates_offline) {
+            self.note_offline(stages, target, delivery.as_ref());
+        }
         if target.suspended && is_member {
             self.note_suspension(cache, release, target, delivery.as_ref());
         }

@@ -1,6 +1,7 @@
 //! Stories of rollouts, as tables of decisions.
 
 mod changes;
+mod offline;
 mod trials;
 mod withdrawn;
 
@@ -42,7 +43,7 @@ fn open(stages: &Stages) -> RolloutStatus {
 
 /// Returns the Targets `a`, `b`, … of both stages, from a letter for each: waiting, pending, blocked, failed, silent,
 /// unbound, suspended (z), not heard of (?), done, done by an old report, rendered (r), rendered with a problem (x),
-/// unhealthy (h), degraded (g), unchanged (=), waiting and silent (q), waiting and ill (i), or `-` for none. Digits after a letter are
+/// unhealthy (h), degraded (g), unchanged (=), offline (n), waiting and silent (q), waiting and ill (i), or `-` for none. Digits after a letter are
 /// the parts of its change.
 /// A Target with the change of an abandoned revision reports (e), is cut off (c), or is absent (a).
 fn roster(fleet: &str, now: Timestamp) -> Roster {
@@ -67,6 +68,7 @@ fn roster(fleet: &str, now: Timestamp) -> Roster {
             'z' | 'a' => Position::Absent("is suspended"),
             'h' => open(State::Unhealthy("a crash".into())),
             'g' => open(State::Degraded("a node".into())),
+            'n' => Position::Offline,
             '?' => Position::Unheard,
             'd' => Position::Done(Some(now)),
             'r' => Position::Done(None),
@@ -246,11 +248,7 @@ fn a_crash_begins_a_soak_again_at_most_twice_and_the_third_of_one_container_fail
         &[
             (90, &[90], until(190)),
             (180, &[90, 180], "has crashed twice (OOMKilled)".into()),
-            (
-                270,
-                &[90, 180, 270],
-                "or run `rollout undo`. (maxFailed: 0): On the cluster, the container".into(),
-            ),
+            (270, &[90, 180, 270], "n/a (maxFailed: 0): On the cluster, the container".into()),
             (369, &[90, 180, 270], "BudgetExceeded".into()),
             (370, &[90, 180, 270], until(470)),
         ],
