@@ -1,5 +1,8 @@
 //! A first delivery as a team makes it: the Targets exist, and then all Releases appear at once, each with `chart` and
 //! `targetSelector`. Then one Release changes.
+//!
+//! With the argument `reports`, simulated clusters install the charts and report, so that the Releases count their Targets. The rendered
+//! charts then go to the embedded registry, from which these clusters read.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -7,6 +10,9 @@ use std::time::{Duration, Instant};
 use http::Method;
 use oci_registry::{Endpoint, HttpOptions, RegistryClient};
 use serde_json::{Value, json};
+use solar_api::names::SIMULATE_LABEL;
+use solar_controller::adapters::clock::Clock;
+use solar_controller::cli::dev::clusters;
 use test_bed::{Generation, Registry};
 use test_support::components::chart;
 use test_support::program::Program;
@@ -14,7 +20,12 @@ use test_support::test_cluster::{self, ServerKind, TestCluster};
 
 use crate::simple_client::{SimpleClient, Write};
 use crate::{API, POLL, PUSHES, Processes};
-use crate::{counted, object, peak_memory, releases, say, since, spent, total, until_idle, writes};
+use crate::{
+    counted, has_argument, object, peak_memory, releases, say, since, spent, total, until_idle, writes,
+};
+
+/// The verb and the kind of a status write. These Releases have no stages, so the controller patches nothing else of them.
+const RELEASE_STATUSES: &str = "patch Release";
 
 /// A controller with its Targets.
 struct Fleet<'a> {
@@ -42,16 +53,28 @@ pub fn run(targets: usize, command: Command) -> Option<()> {
         let spec = json!({ "chart": chart, "uniqueName": name, "targetSelector": selector, "targetNamespace": name, "values": { "a": 1 } });
         object("Release", json!({ "name": name }), spec)
     };
+    let has_reports = has_argument("reports");
     let target = |name: &str, ring: &str| {
-        let spec = json!({ "renderRegistryRef": { "name": "charts" } });
-        object("Target", json!({ "name": name, "labels": { "ring": ring } }), spec)
+        let spec =
+            json!({ "renderRegistryRef": { "name": if has_reports { "embedded" } else { "charts" } } });
+        object("Target", json!({ "name": name, "labels": { "ring": ring, SIMULATE_LABEL: "running" } }), spec)
     };
     let data = json!({ "username": "solar", "password": "solar-dev" });
     let secret = json!({ "metadata": { "name": "login" }, "stringData": data });
     cluster.ensure(&format!("/api/v1/namespaces/{}/secrets", cluster.namespace("fleet")), &secret);
-    let spec =
-        json!({ "hostname": registry.host(), "plainHTTP": true, "solarSecretRef": { "name": "login" } });
-    create("registries", vec![object("Registry", json!({ "name": "charts" }), spec)]);
+    let registry_at = |name: &str, host: &str| {
+        let spec = json!({ "hostname": host, "plainHTTP": true, "solarSecretRef": { "name": "login" } });
+        object("Registry", json!({ "name": name }), spec)
+    };
+    create("registries", vec![registry_at("charts", &registry.host())]);
+    if has_reports {
+        create("registries", vec![registry_at("embedded", &cluster.registry)]);
+        cluster.runtime.spawn(clusters::simulate(
+            cluster.client.clone(),
+            cluster.store.clone(),
+            Clock::machine(),
+        ));
+    }
     let all = (0..targets).map(|number| target(&format!("target-{number}"), "all"));
     create("targets", all.chain([target("solo", "solo")]).collect());
     create("releases", vec![application("urgent", "solo")]);
@@ -130,6 +153,9 @@ impl Fleet<'_> {
         let (program, requests) = (&self.program, counted(&self.program, API, &["verb", "kind"]));
         let reconciles = || counted(program, "solar_reconciles_total{", &["kind"]);
         let (cpu, written, reconciled) = (spent(program).0, writes(program), reconciles());
+        let statuses =
+            || counted(program, API, &["verb", "kind"]).get(RELEASE_STATUSES).copied().unwrap_or_default();
+        let earlier_statuses = statuses();
         let took = self.processes.measure(&format!("{what}, until the bookkeeping has ended"), || {
             let began = Instant::now();
             begin();
@@ -140,6 +166,8 @@ impl Fleet<'_> {
         let totals = [took.as_secs_f64() * 1e3, (spent(program).0 - cpu) * 1e3, writes(program) - written];
         let each = totals.map(|total| format!("{:.2}", total / count as f64));
         say(&format!("  per {unit}: ms, the controller's CPU in ms, writes"), each.join(" "));
+        let rate = (statuses() - earlier_statuses) / took.as_secs_f64();
+        say("  status writes of Releases per second", format!("{rate:.1}"));
         say("  API requests", since(&counted(program, API, &["verb", "kind"]), &requests));
         say("  reconciles", since(&reconciles(), &reconciled));
         say("  peak memory of the process, MiB", format!("{:.0}", peak_memory(program)));

@@ -8,7 +8,7 @@
 //!
 //! `releases=50` sets the number of Releases on each Target. With `removals`, it measures the first rollout, and then only
 //! what [`removals`] does, without the simple client. With `brief`, it ends after the changed Release. With
-//! `applications`, it measures [`applications`] instead, always with the real servers.
+//! `applications`, it measures [`applications`] instead, always with the real servers. `reports` adds clusters to that.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_possible_truncation,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use solar_api::names::SIMULATE_LABEL;
 use solar_core::naming::object::ObjectName;
 use solar_core::release::RELEASE;
 use solar_core::release_binding::RELEASE_BINDING;
@@ -36,11 +37,15 @@ async fn fleet(targets: usize, latency: Duration) -> Simulation {
     sim
 }
 
-fn select(sim: &Simulation, release: &str, ring: &str) {
+fn selecting(release: &str, ring: &str) -> Value {
     let spec = json!({
         "componentVersionRef": { "name": "web-1" }, "uniqueName": release, "targetSelector": { "matchLabels": { "ring": ring } },
     });
-    sim.server.install(object("Release", "fleet", release, spec)).unwrap();
+    object("Release", "fleet", release, spec)
+}
+
+fn select(sim: &Simulation, release: &str, ring: &str) {
+    sim.server.install(selecting(release, ring)).unwrap();
 }
 
 fn deliver(sim: &Simulation, releases: usize) {
@@ -154,6 +159,88 @@ fn a_fix_takes_two_seconds_beside_a_first_delivery_or_a_commit_that_changes_ever
     });
 }
 
+/// Returns how long a change of `web` takes to pass its stages.
+async fn roll_out(sim: &Simulation, replicas: u64) -> Duration {
+    let began = Instant::now();
+    sim.patch("releases", "fleet", "web", json!({ "spec": reporting::replicas(replicas) })).await;
+    for is_complete in [false, true] {
+        sim.until("the rollout goes on", |sim| {
+            (reporting::reason(sim, "RolledOut") == "Complete") == is_complete
+        })
+        .await;
+    }
+    began.elapsed()
+}
+
+#[test]
+fn new_applications_write_ten_counts_a_second_and_delay_no_rollout_no_failure_and_no_end() {
+    const TARGETS: usize = 16;
+    const RELEASES: usize = 50;
+    const SECOND: Duration = Duration::from_secs(1);
+    on_paused_time(|| async {
+        let sim = reporting::fleet(&["c1", "p1", "p2", "p3"]).await;
+        let simulate = async |number: usize, mode: &str| {
+            reporting::label(&sim, &format!("edge-{number}"), SIMULATE_LABEL, mode).await;
+        };
+        for number in 0..TARGETS {
+            let spec = json!({ "renderRegistryRef": { "name": "charts" } });
+            let mut target = object("Target", "fleet", &format!("edge-{number}"), spec);
+            target["metadata"]["labels"] = json!({ "ring": "all", SIMULATE_LABEL: "running" });
+            sim.server.install(target).unwrap();
+        }
+        select(&sim, "base", "all");
+        reporting::edit(&sim, reporting::stages(json!({}), json!({ "batchSize": 1 }))).await;
+        let alone = roll_out(&sim, 2).await;
+
+        // The clusters stop, and then install the new applications one after the other. Every other application has stages.
+        for number in 0..TARGETS {
+            simulate(number, "silent").await;
+        }
+        for number in 0..RELEASES {
+            let mut release = selecting(&format!("app-{number}"), "all");
+            if number % 2 == 0 {
+                release["spec"]["rollout"] = json!({ "stages": [{ "name": "all" }] });
+            }
+            sim.server.install(release).unwrap();
+        }
+        until_ready(&sim, TARGETS, RELEASES + 1, "v").await;
+        let install = async |numbers: std::ops::Range<usize>| {
+            for number in numbers {
+                simulate(number, "running").await;
+                pass(SECOND).await;
+            }
+        };
+        pass(Duration::from_mins(1)).await;
+        install(0..3).await;
+        sim.server.reset_requests();
+        let ((), beside) = tokio::join!(install(3..TARGETS - 2), roll_out(&sim, 3));
+        let writes = sim
+            .server
+            .requests()
+            .into_iter()
+            .filter(|it| &*it.subresource == "status" && &*it.resource == "releases");
+        let rate = writes.filter(|it| it.name.starts_with("app-")).count() / (TARGETS - 5);
+        assert!(
+            beside <= alone && (8..=11).contains(&rate),
+            "{rate} writes a second; {beside:?} instead of {alone:?}"
+        );
+
+        let all_count = |state: &str, count: usize| {
+            let has_it = |it: &Value| it["status"]["summary"]["workloads"][state] == count;
+            sim.server.objects("Release").filter(has_it).count() >= RELEASES
+        };
+        assert!(!all_count("current", TARGETS - 2), "some Releases wait for their turn");
+        for (number, mode, state, count) in
+            [(TARGETS - 2, "failing", "failed", 1), (TARGETS - 1, "running", "current", TARGETS - 1)]
+        {
+            simulate(number, mode).await;
+            pass(SECOND).await;
+            assert!(all_count(state, count), "{state}");
+        }
+        sim.shut_down().await;
+    });
+}
+
 #[test]
 fn a_change_wakes_nothing_that_belongs_to_other_releases() {
     on_paused_time(|| async {
@@ -213,7 +300,7 @@ fn on_clusters_that_report_an_unchanged_release_only_wakes_for_news_of_its_own()
             }
             change(&sim, "other", 2).await;
             pass(Duration::from_mins(1)).await;
-            reporting::label(&sim, "p1", solar_api::names::SIMULATE_LABEL, "failing").await;
+            reporting::label(&sim, "p1", SIMULATE_LABEL, "failing").await;
             sim.until("web has failed", |sim| reporting::reason(sim, "Installed") == "Failed").await;
 
             let held = json!({ "metadata": { "finalizers": ["example.com/held", solar_api::names::TARGET_FINALIZER] } });

@@ -3,8 +3,8 @@
 mod revisions;
 mod steps;
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use object_actors::{Action, Context, ReconcileReason, Reconciler};
@@ -68,7 +68,8 @@ impl Reconciler for ReleaseKind {
         }
         // The status is written even if another write fails. The error causes a retry.
         let mut failed = Ok(());
-        let plan = prepare(ctx, &stored, &mut failed).await?;
+        let mut plan = prepare(ctx, &stored, &mut failed).await?;
+        pace(ctx, &stored, &mut plan);
         record(ctx, stored.clone(), &plan).await?;
         hand_out(ctx, plan.decision.as_ref());
         for step in plan.cleanup {
@@ -129,6 +130,13 @@ async fn prepare(
         }
         Next { release, plan, .. } = decide(&answers);
     }
+}
+
+/// Leaves a status that only changes counts for the Release's turn.
+fn pace(ctx: &Context<ReleaseKind>, stored: &CachedRelease, plan: &mut Plan) {
+    let now = ctx.app.now();
+    let take = || ctx.app.count_turns.lock().unwrap_or_else(PoisonError::into_inner).take(now);
+    ctx.memory().core.turn.pace(plan, &stored.status.get(), now, take);
 }
 
 /// Writes the annotation with the state of the rollout, the status, and the events.

@@ -85,6 +85,8 @@ pub struct App {
     pub(in crate::actors) last_secrets: std::sync::Mutex<LastSecrets>,
     /// The results of comparisons with earlier hostnames of Registries.
     pub(in crate::actors) former_hosts: std::sync::Mutex<FormerHosts>,
+    /// The turns of Releases at writing their counts.
+    pub(in crate::actors) count_turns: std::sync::Mutex<solar_core::release::Turns>,
     /// The bootstrap repositories of new Targets.
     pub(in crate::actors) empty_repositories: self::empty_repositories::EmptyRepositories,
     /// What the actors of discovery share.
@@ -223,6 +225,7 @@ impl App {
             secret_reads: SecretReads::default(),
             last_secrets: std::sync::Mutex::default(),
             former_hosts: std::sync::Mutex::default(),
+            count_turns: std::sync::Mutex::default(),
             empty_repositories: self::empty_repositories::EmptyRepositories::default(),
             discovery: crate::actors::discovery::Shared::default(),
             jobs: std::sync::Mutex::default(),

@@ -9,6 +9,7 @@
 //! | `shorthand`, `steps` | the objects that the Release owns: which to create, correct and delete |
 //! | `progress` | which revision to store, and how the rollout goes on |
 //! | `status`, `following`, `held`, `counts`, `changes`, `milestones` | the status |
+//! | `pace` | when a status is written that only changes counts |
 
 mod cached;
 pub(crate) mod changes;
@@ -19,6 +20,7 @@ mod following;
 pub(crate) mod held;
 mod lookup;
 mod milestones;
+mod pace;
 mod plan;
 mod progress;
 mod requested;
@@ -35,6 +37,7 @@ pub use cached::{CachedRelease, RELEASE};
 pub use counts::{WARM_UP, debounce};
 pub use lookup::Lookup;
 pub use milestones::{Milestone, RevisionFate};
+pub use pace::{Turn, Turns};
 pub use plan::{Memory, Next, Plan, Situation, TargetActors, leftovers, plan};
 pub use progress::{Answers, Halt, Question};
 pub use requested::as_requested;

@@ -26,6 +26,8 @@ const CHECK_START: Duration = Duration::from_secs(1);
 pub struct Memory {
     /// What its Targets have sent.
     pub roster: Roster,
+    /// When it may write its counts.
+    pub turn: super::Turn,
     pub(super) failures: Failures,
     kept_copies: KeptCopies,
     /// Whether the last plan had nothing to do, and no open rollout.
@@ -41,7 +43,7 @@ impl Memory {
 
     /// Returns whether it has nothing that the cache lacks.
     pub fn is_empty(&self) -> bool {
-        self.roster.is_empty() && self.kept_copies.is_empty()
+        self.roster.is_empty() && self.kept_copies.is_empty() && self.turn.is_none()
     }
 }
 
