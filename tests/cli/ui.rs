@@ -87,12 +87,12 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     let patch =
         |object: &str, spec: &str| kubectl(&format!(r#"patch {object} --type merge -p '{{"spec":{spec}}}'"#));
     browser.open(&format!("{url}/"));
-    browser.shows(&["4 of 4 Targets are ready"]);
+    browser.shows(&["4 of 4 Targets are current"]);
     browser.screenshot("healthy");
     browser.get("document.querySelector('input').value = 'typed'; scrollTo(0, 40)");
 
     kubectl("create -f examples/06-rollout.yaml --validate=false");
-    browser.until("document.title.startsWith('9 of 9 Targets are ready')");
+    browser.until("document.title.startsWith('9 of 9 Targets are current')");
     kubectl("wait release/sales --for=condition=RolledOut --timeout=2m");
     let stages = r#"[{"name":"canary","targetSelector":{"matchLabels":{"sales":"canary"}},"soak":"1s"},{"name":"rest","approval":"Manual"}]"#;
     patch(
@@ -107,7 +107,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
         "rollout approve fleet/sales --revision r",
         "1 of 1 done",
         "0 of 4 done",
-        "Behind",
+        "2 Failed 1 Silent 0 Updating 4 Behind 2 Current",
     ]);
     browser.until(r"/2 Targets.*out of memory.*1 Target.*has not reported/s.test(document.querySelector('.columns').innerText)");
     assert_eq!(
@@ -120,6 +120,9 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     let names = "[...document.querySelectorAll('.grid tbody th')].map(it => it.innerText.slice(6)).join(' ')";
     for (query, expected) in [
         ("state=failed", "lab staging"),
+        ("state=behind", "sales-1 sales-2 sales-3 sales-4"),
+        ("state=current", "edge-2 sales-0"),
+        ("state=ready", "sales-1 sales-2 sales-3 sales-4 edge-2 sales-0"),
         ("label=sales%3Dcanary", "sales-0"),
         ("release=web-stable", "edge-1 edge-2"),
         ("namespace=other", ""),
@@ -131,7 +134,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
         (
             "groups",
             "/?group=label:sales",
-            &["sales=fleet 4 4 ready", "without this label 4 1 ready 1 silent 2 failed"][..],
+            &["sales=fleet 4 4 behind", "without this label 4 1 current 1 silent 2 failed"][..],
         ),
         ("releases", "/releases", &["fleet/sales 6.7.1 1 current 4 behind AwaitingApproval"]),
         (

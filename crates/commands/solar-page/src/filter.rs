@@ -5,9 +5,13 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_core::naming::selector;
 use solar_explain::phase::Phase;
+use solar_explain::standing::Standing;
 
 use super::pages::Route;
-use super::parts::slug;
+use super::parts::{names, slug};
+
+/// Values of `state` that ask for the conditions of a Target, whatever its workloads do. Links from earlier versions have them.
+const PHASES: [Phase; 2] = [Phase::Idle, Phase::Ready];
 
 /// The parameters that have a value.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -49,7 +53,7 @@ impl Filter {
     }
 
     fn set(&mut self, name: &'static str, value: &str) -> Result<(), String> {
-        let states = Phase::ALL.map(slug);
+        let states: Vec<_> = Standing::all().map(|it| names(it).1).chain(PHASES.map(slug)).collect();
         let value = if ["state", "namespace", "release"].contains(&name) {
             value.to_lowercase()
         } else {
@@ -84,6 +88,12 @@ impl Filter {
             .map(|(it, value)| (*it, &**value));
         let pairs = others.chain((!value.is_empty()).then_some((name, value)));
         format!("?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish())
+    }
+
+    /// Returns whether the parameter `state` matches a Target with this `standing`, whose conditions have this `phase`.
+    pub fn has_state(&self, standing: Standing, phase: Phase) -> bool {
+        self.get("state")
+            .is_none_or(|it| it == names(standing).1 || PHASES.contains(&phase) && it == slug(phase))
     }
 
     /// Returns whether the selector in the parameter `label` matches `labels`.

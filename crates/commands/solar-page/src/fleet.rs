@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maud::{Markup, html};
+use solar_api::conditions::ready;
+use solar_core::delivery::WorkloadState::{Behind, Current, Failed, NotConfirmed, Silent, Updating};
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::{counted, grouped};
 use solar_core::rollout::target_name;
@@ -13,12 +15,14 @@ use solar_explain::fleet::{Counts, HELD, State};
 use solar_explain::grid::Grid;
 use solar_explain::phase::Phase;
 use solar_explain::releases::{self, Elsewhere};
+use solar_explain::standing::Standing::{self, Worst};
+use solar_explain::standing::Standings;
 use solar_explain::triage::{self, FleetFinding, Severity};
 use solar_explain::{Object, Snapshot};
 
 use super::filter::Filter;
 use super::memo::Memo;
-use super::parts::{self, Page, badge, field, link, slug, text};
+use super::parts::{self, Page, badge, field, link, names, text};
 use super::{findings, release};
 
 /// These limits keep the page small, whatever the size of the fleet.
@@ -27,26 +31,65 @@ const COLUMNS: usize = 12;
 const GROUPS: usize = 50;
 const ROLLOUTS: usize = 6;
 
-type Row<'w> = (&'w ObjectName, Cow<'w, State>);
+/// A Target.
+struct Row<'s> {
+    name: &'s ObjectName,
+    state: Cow<'s, State>,
+    standing: Standing,
+}
+
+/// The number of Targets with each standing.
+#[derive(Default)]
+struct Totals(BTreeMap<Standing, usize>);
+
+impl Totals {
+    fn add(&mut self, standing: Standing) {
+        *self.0.entry(standing).or_default() += 1;
+    }
+
+    fn of(&self, standing: Standing) -> usize {
+        self.0.get(&standing).copied().unwrap_or_default()
+    }
+
+    fn total(&self) -> usize {
+        self.0.values().sum()
+    }
+
+    fn bar(&self) -> Markup {
+        let mut counts = Counts::default();
+        self.0.iter().for_each(|(standing, count)| counts[standing.phase()] += count);
+        parts::bar(&counts, self.total())
+    }
+}
+
+impl FromIterator<Standing> for Totals {
+    fn from_iter<I: IntoIterator<Item = Standing>>(standings: I) -> Self {
+        let mut totals = Self::default();
+        standings.into_iter().for_each(|standing| totals.add(standing));
+        totals
+    }
+}
 
 pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: Timestamp) -> Page {
-    let scope: Vec<_> =
-        snapshot.shown_targets().filter(|(name, _)| is_selected(snapshot, filter, name)).collect();
-    let counts: Counts = scope.iter().map(|(_, state)| state.phase).collect();
-    let mut rows: Vec<_> = scope
+    let grid = Grid::new(snapshot, now);
+    let explained: Vec<_> =
+        triage::to_explain(snapshot, now).filter_map(|name| memo.explain(snapshot, name)).collect();
+    let mut found = triage::findings(snapshot, &explained, false, now);
+    let (mut rows, others): (Vec<_>, Vec<_>) = selected(snapshot, memo, &grid, filter, &found)
         .into_iter()
-        .filter(|(_, it)| filter.get("state").is_none_or(|state| state == slug(it.phase)))
-        .collect();
-    rows.sort_by_key(|(_, state)| (state.phase, !state.is_unconfirmed()));
-    let found = findings_of(snapshot, memo, filter, &rows, now);
+        .partition(|it| filter.has_state(it.standing, it.state.phase));
+    rows.sort_by_key(|it| (it.standing, it.state.phase));
+    narrow(&mut found, snapshot, filter, &rows);
+    let scope = || rows.iter().chain(&others);
+    let counts: Totals = scope().map(|it| it.standing).collect();
     let elsewhere = releases::elsewhere(snapshot);
     let (phase, title) = verdict(
-        &with_losses(counts, &rows, &found),
+        &with_losses(scope(), &found),
         snapshot.listing("Target") == Some(&Ok(())) && snapshot.warning.is_none(),
         filter.narrows(),
     );
     let is_blind = counts.total() == 0 && (!elsewhere.is_empty() || !snapshot.shows("Target", None));
-    let held = rows.iter().filter(|(_, state)| state.reason == HELD).count();
+    let held = rows.iter().filter(|it| it.state.reason == HELD).count();
     let title = if held > 0 && phase >= Phase::Idle && snapshot.warning.is_none() {
         format!(
             "{} of {} {} a Release",
@@ -60,7 +103,6 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
     let title = if is_blind { "You may not see the Targets".to_owned() } else { title };
     let worst = found.iter().find(|it| it.needs_attention).map(|it| it.severity.phase());
     let phase = phase.min(worst.unwrap_or(Phase::Ready));
-    let unconfirmed = rows.iter().filter(|(_, state)| state.is_unconfirmed()).count();
     let rollouts = snapshot.cache.releases.by(&IndexKey::Staged).filter(|it| {
         let mut bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(it.meta.name.clone()));
         release::is_rolling(it)
@@ -75,10 +117,12 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
         let of_rollout = |it: &&FleetFinding| [Severity::Stuck, Severity::Waiting].contains(&it.severity);
         found.iter().filter(of_rollout).any(|it| it.object.as_ref() == Some(&object))
     };
+    // No tile shows these while their workloads are current.
+    let suspended = scope().filter(|it| it.state.reason == ready::SUSPENDED).count();
     let below = html! {
         @if !found.is_empty() { b { (triage::tally(&found)) } " · " }
         (counted(snapshot.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "open rollout"))
-        @if unconfirmed > 0 { " · " (counted(unconfirmed, "ready Target")) " without a report" }
+        @if suspended > 0 { " · " (counted(suspended, "suspended Target")) }
     };
     let body = html! {
         (parts::headline(phase, &title, below))
@@ -97,24 +141,39 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
         h2 #targets { "Targets" }
         (form(snapshot, filter))
         div { @if let Some(by) = filter.get("group") { (groups(snapshot, filter, by, &rows)) } }
-        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, memo, filter, &rows, now)) }
+        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, memo, &grid, filter, &rows)) }
     };
     Page::new(title, body)
 }
 
-/// Returns the findings about the Targets in `rows`, and about other objects in the namespace of the filter.
-fn findings_of(
-    snapshot: &Snapshot,
+/// Returns the Targets that match `filter`, whatever their state. A Target with an outage in `found` never looks better than that.
+fn selected<'s>(
+    snapshot: &'s Snapshot,
     memo: &mut Memo,
+    grid: &Grid<'_>,
     filter: &Filter,
-    rows: &[Row<'_>],
-    now: Timestamp,
-) -> Vec<FleetFinding> {
-    let explained: Vec<_> =
-        triage::to_explain(snapshot, now).filter_map(|name| memo.explain(snapshot, name)).collect();
-    let mut found = triage::findings(snapshot, &explained, false, now);
+    found: &[FleetFinding],
+) -> Vec<Row<'s>> {
+    let (standings, down) = (Standings::new(snapshot), targets_with(found, Severity::Outage));
+    let row = |(name, state): (&'s ObjectName, Cow<'s, State>)| {
+        let standing = if state.phase != Phase::Silent && down.contains(name) {
+            Worst(Failed)
+        } else {
+            standings.get(name, &state, || memo.row(grid, name))
+        };
+        Row { name, state, standing }
+    };
+    snapshot.shown_targets().filter(|(name, _)| is_selected(snapshot, filter, name)).map(row).collect()
+}
+
+fn targets_with(found: &[FleetFinding], severity: Severity) -> BTreeSet<&ObjectName> {
+    found.iter().filter(|it| it.severity == severity).flat_map(|it| &it.targets).collect()
+}
+
+/// Keeps the findings about the Targets in `rows`, and about other objects in the namespace of the filter.
+fn narrow(found: &mut Vec<FleetFinding>, snapshot: &Snapshot, filter: &Filter, rows: &[Row<'_>]) {
     let chosen: Option<BTreeSet<_>> =
-        (rows.len() < snapshot.states.len()).then(|| rows.iter().map(|(name, _)| *name).collect());
+        (rows.len() < snapshot.states.len()).then(|| rows.iter().map(|it| it.name).collect());
     found.retain_mut(|finding| {
         if finding.targets.is_empty() {
             let both = filter.get("namespace").zip(finding.object.as_ref());
@@ -123,7 +182,6 @@ fn findings_of(
         finding.targets.retain(|it| chosen.as_ref().is_none_or(|chosen| chosen.contains(it)));
         !finding.targets.is_empty()
     });
-    found
 }
 
 /// The Releases whose Targets the reader does not see, as their own statuses describe them.
@@ -139,32 +197,34 @@ fn out_of_sight(releases: &[Elsewhere]) -> Markup {
     }
 }
 
-/// Returns `counts` for the headline, in which a Target that is about to lose a workload needs attention like a failed one.
-fn with_losses(mut counts: Counts, rows: &[Row<'_>], found: &[FleetFinding]) -> Counts {
-    let losing: BTreeSet<_> =
-        found.iter().filter(|it| it.severity == Severity::Loss).flat_map(|it| &it.targets).collect();
-    for (_, state) in rows.iter().filter(|(name, state)| !state.phase.is_broken() && losing.contains(name)) {
-        counts[state.phase] -= 1;
-        counts.add(Phase::Failed);
-    }
-    counts
+/// Returns the totals for the headline, in which a Target that is about to lose a workload needs attention like a failed one.
+fn with_losses<'a>(rows: impl Iterator<Item = &'a Row<'a>>, found: &[FleetFinding]) -> Totals {
+    let losing = targets_with(found, Severity::Loss);
+    rows.map(|it| if losing.contains(it.name) { Worst(Failed) } else { it.standing }).collect()
 }
 
-fn verdict(counts: &Counts, is_current: bool, is_filtered: bool) -> (Phase, String) {
-    let (total, broken, updating) =
-        (counts.total(), counts[Phase::Failed] + counts[Phase::Silent], counts[Phase::Updating]);
+fn verdict(counts: &Totals, is_current: bool, is_filtered: bool) -> (Phase, String) {
+    let (total, broken) = (counts.total(), counts.of(Worst(Failed)) + counts.of(Worst(Silent)));
     let targets = counted(total, if is_filtered { "matching Target" } else { "Target" });
     let of_all =
         |count, one, many| format!("{} of {targets} {}", grouped(count), if count == 1 { one } else { many });
-    match () {
-        () if !is_current => (Phase::Idle, "The state of the fleet is not known".to_owned()),
-        () if total == 0 => {
+    let order = [
+        Worst(Updating),
+        Worst(Behind),
+        Worst(Current),
+        Standing::Ready,
+        Worst(NotConfirmed),
+        Standing::NoReleases,
+    ];
+    match order.into_iter().find(|it| counts.of(*it) > 0) {
+        _ if !is_current => (Phase::Idle, "The state of the fleet is not known".to_owned()),
+        _ if broken > 0 => (Phase::Failed, of_all(broken, "needs attention", "need attention")),
+        None => {
             (Phase::Idle, if is_filtered { "No Target matches" } else { "There are no Targets" }.to_owned())
         }
-        () if broken > 0 => (Phase::Failed, of_all(broken, "needs attention", "need attention")),
-        () if updating > 0 => (Phase::Updating, of_all(updating, "is updating", "are updating")),
-        () if counts[Phase::Ready] == 0 => (Phase::Idle, of_all(total, "is idle", "are idle")),
-        () => (Phase::Ready, of_all(counts[Phase::Ready], "is ready", "are ready")),
+        Some(first) => {
+            (first.phase(), format!("{} {}", of_all(counts.of(first), "is", "are"), first.in_words()))
+        }
     }
 }
 
@@ -193,13 +253,21 @@ fn is_selected(snapshot: &Snapshot, filter: &Filter, target: &ObjectName) -> boo
         && filter.get("release").is_none_or(has_release)
 }
 
-fn tiles(filter: &Filter, counts: &Counts) -> Markup {
+/// A tile for each of the five states, and for each other standing that occurs.
+fn tiles(filter: &Filter, counts: &Totals) -> Markup {
+    let is_always_shown = |standing| match standing {
+        // A reader who sees no Target as a whole cannot know that none is current.
+        Worst(Current) => counts.of(Standing::Ready) == 0,
+        Worst(state) => state != NotConfirmed,
+        Standing::Ready | Standing::NoReleases => false,
+    };
     html! {
         div.tiles {
-            @for (phase, count) in counts.iter() {
-                @let is_chosen = filter.get("state") == Some(slug(phase));
-                a.none[count == 0] href=(filter.link("state", if is_chosen { "" } else { slug(phase) })) aria-current=[is_chosen.then_some("true")] {
-                    b { (grouped(count)) } (badge(phase, &format!("{phase:?}")))
+            @for standing in Standing::all().filter(|it| counts.of(*it) > 0 || is_always_shown(*it)) {
+                @let (count, (label, value)) = (counts.of(standing), names(standing));
+                @let is_chosen = filter.get("state") == Some(value);
+                a.none[count == 0] href=(filter.link("state", if is_chosen { "" } else { value })) aria-current=[is_chosen.then_some("true")] {
+                    b { (grouped(count)) } (badge(standing.phase(), label))
                 }
             }
         }
@@ -214,6 +282,8 @@ fn form(snapshot: &Snapshot, filter: &Filter) -> Markup {
         .map(str::to_owned)
         .into_iter()
         .chain(keys.iter().map(|key| format!("label:{key}")));
+    let mut states: Vec<_> = Standing::all().map(|it| names(it).1).collect();
+    states.extend(filter.get("state").filter(|it| !states.contains(it)));
     let select = |name: &str, label: &str, none: &str, options: Vec<String>| {
         html! {
             label {
@@ -231,7 +301,7 @@ fn form(snapshot: &Snapshot, filter: &Filter) -> Markup {
             (field(filter, "namespace", "Namespace", "all", namespaces.iter().map(ToString::to_string)))
             (field(filter, "label", "Labels", "key=value", keys.iter().map(|key| format!("{key}="))))
             (field(filter, "release", "Release", "all", snapshot.cache.releases.names().map(ToString::to_string)))
-            (select("state", "State", "all", Phase::ALL.map(|it| slug(it).to_owned()).into()))
+            (select("state", "State", "all", states.into_iter().map(str::to_owned).collect()))
             (select("group", "Group by", "nothing", groups.take(100).collect()))
             button { "Apply" }
             @if *filter != Filter::default() { a href="/" { "Clear" } }
@@ -242,11 +312,11 @@ fn form(snapshot: &Snapshot, filter: &Filter) -> Markup {
 /// A line for each group, the worst first. It links to the filter for the group.
 fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> Markup {
     let (parameter, key) = by.split_once(':').unwrap_or((by, ""));
-    let mut groups: BTreeMap<String, Counts> = BTreeMap::new();
-    for (name, state) in rows {
+    let mut groups: BTreeMap<String, Totals> = BTreeMap::new();
+    for Row { name, standing, .. } in rows {
         let values = match parameter {
             "namespace" => vec![name.namespace.to_string()],
-            "state" => vec![slug(state.phase).to_owned()],
+            "state" => vec![names(*standing).1.to_owned()],
             "release" => {
                 let bindings = snapshot.cache.release_bindings.by(&IndexKey::Target((*name).clone()));
                 bindings.map(|it| it.release.to_string()).collect::<BTreeSet<_>>().into_iter().collect()
@@ -258,11 +328,13 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
             _ => return html! { p.note.idle { "Group by namespace, release, state or label:KEY." } },
         };
         for value in values {
-            groups.entry(value).or_default().add(state.phase);
+            groups.entry(value).or_default().add(*standing);
         }
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
-    groups.sort_by_key(|(_, counts)| std::cmp::Reverse((counts[Phase::Failed], counts[Phase::Silent])));
+    groups.sort_by_key(|(_, counts)| {
+        std::cmp::Reverse([Failed, Silent, Updating, Behind].map(|it| counts.of(Worst(it))))
+    });
     let narrowed = |value: &str| match filter
         .get("label")
         .filter(|it| parameter == "label" && !it.split(',').any(|it| it == value))
@@ -276,7 +348,8 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
             tbody { @for (value, counts) in groups.iter().take(GROUPS) {
                 tr {
                     th scope="row" { a href=(narrowed(value)) { @if value.starts_with('!') { "without this label" } @else { (text(value)) } } }
-                    td { (grouped(counts.total())) } td { (parts::bar(counts, counts.total())) } td { (parts::legend(counts, slug)) }
+                    td { (grouped(counts.total())) } td { (counts.bar()) }
+                    td { (parts::legend(counts.0.iter().rev().map(|(it, count)| (it.phase(), it.in_words(), *count)))) }
                 }
             } }
         } }
@@ -285,15 +358,10 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
 }
 
 /// The grid of Targets by Releases. Releases with failures on this page come first, then open rollouts, then the most common.
-fn table(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, rows: &[Row<'_>], now: Timestamp) -> Markup {
-    let grid = Grid::new(snapshot, now);
+fn table(snapshot: &Snapshot, memo: &mut Memo, grid: &Grid<'_>, filter: &Filter, rows: &[Row<'_>]) -> Markup {
     let page = filter.page(rows.len(), ROWS);
-    let rows: Vec<_> = rows
-        .iter()
-        .skip((page.0 - 1) * ROWS)
-        .take(ROWS)
-        .map(|(name, state)| (*name, state, memo.row(&grid, name)))
-        .collect();
+    let rows: Vec<_> =
+        rows.iter().skip((page.0 - 1) * ROWS).take(ROWS).map(|row| (row, memo.row(grid, row.name))).collect();
     let mut uses: BTreeMap<&ObjectName, Counts> = BTreeMap::new();
     for (release, cell) in rows.iter().flat_map(|(.., cells)| &cells.0) {
         uses.entry(release).or_default().add(cell.phase);
@@ -314,10 +382,10 @@ fn table(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, rows: &[Row<'_>]
                     th scope="col" { (link("releases", release)) @if let Some(wanted) = grid.wanted(release) { small { "wants " (text(wanted)) } } }
                 }
             } }
-            tbody { @for (name, state, cells) in &rows {
+            tbody { @for (Row { name, state, standing }, cells) in &rows {
                 tr {
                     th scope="row" { (link("targets", name)) }
-                    td { (parts::state(snapshot, state, cells)) }
+                    td { (parts::state(*standing, state)) }
                     @for release in &columns {
                         td { @if let Some(cell) = cells.get(release) { (parts::cell(cell)) } }
                     }
@@ -331,21 +399,28 @@ fn table(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, rows: &[Row<'_>]
 
 #[cfg(test)]
 mod tests {
-    use Phase::{Failed, Idle, Ready, Silent, Updating};
-
     use super::*;
 
     #[test]
     fn the_verdict_is_only_good_if_the_fleet_is_known_and_nothing_is_broken() {
-        for (phases, is_current, expected) in [
-            (&[Ready, Idle][..], true, (Ready, "1 of 2 Targets is ready")),
-            (&[Ready], false, (Idle, "The state of the fleet is not known")),
-            (&[Idle], true, (Idle, "1 of 1 Target is idle")),
-            (&[], true, (Idle, "There are no Targets")),
-            (&[Updating, Ready], true, (Updating, "1 of 2 Targets is updating")),
-            (&[Silent, Failed, Updating], true, (Failed, "2 of 3 Targets need attention")),
+        let [failed, silent, updating, behind, unconfirmed, current] =
+            [Failed, Silent, Updating, Behind, NotConfirmed, Current].map(Worst);
+        for (standings, is_current, expected) in [
+            (
+                &[current, unconfirmed, Standing::NoReleases][..],
+                true,
+                (Phase::Ready, "1 of 3 Targets is current"),
+            ),
+            (&[current], false, (Phase::Idle, "The state of the fleet is not known")),
+            (&[Standing::NoReleases], true, (Phase::Idle, "1 of 1 Target is without Releases")),
+            (&[Standing::Ready], true, (Phase::Ready, "1 of 1 Target is ready")),
+            (&[unconfirmed], true, (Phase::Idle, "1 of 1 Target is not confirmed")),
+            (&[], true, (Phase::Idle, "There are no Targets")),
+            (&[behind, behind, current], true, (Phase::Idle, "2 of 3 Targets are behind")),
+            (&[updating, behind, current], true, (Phase::Updating, "1 of 3 Targets is updating")),
+            (&[silent, failed, updating], true, (Phase::Failed, "2 of 3 Targets need attention")),
         ] {
-            let (phase, title) = verdict(&phases.iter().copied().collect(), is_current, false);
+            let (phase, title) = verdict(&standings.iter().copied().collect(), is_current, false);
             assert_eq!((phase, &*title), expected);
         }
     }

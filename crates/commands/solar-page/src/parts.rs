@@ -5,15 +5,17 @@ use std::collections::BTreeMap;
 use http::{StatusCode, Uri};
 use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
+use solar_api::conditions::{installed, releases_resolved};
 use solar_cluster::unreachable;
 use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition::fit_text;
 use solar_core::reporting::wording::grouped;
 use solar_explain::advice::{self, Advice};
-use solar_explain::fleet::{Counts, State};
-use solar_explain::grid::{Cell, Row};
+use solar_explain::fleet::{Counts, INSTALL_FAILED, State};
+use solar_explain::grid::Cell;
 use solar_explain::phase::Phase;
+use solar_explain::standing::Standing;
 use solar_explain::{Explanation, Gap, Object, Snapshot, escape};
 use solar_terminal::age;
 use solar_terminal::program::as_typed;
@@ -148,20 +150,47 @@ pub(super) fn text(foreign: &str) -> String {
 pub(super) fn prose(foreign: &str, now: Timestamp) -> Markup {
     let line = text(foreign);
     let pieces: Vec<_> = line.split('`').collect();
-    let words = |piece: &str| {
-        html! { @for word in piece.split_inclusive(' ') {
-            @let bare = word.trim_end_matches([' ', ',', '.', ';', ':']);
-            @if let Ok(at) = bare.parse() { (time(at, now)) (word[bare.len()..]) } @else { (word) }
-        } }
-    };
     html! { @for (at, piece) in pieces.iter().enumerate() {
-        @if at % 2 == 0 { (words(piece)) } @else if at + 1 < pieces.len() { code { (piece) } } @else { "`" (words(piece)) }
+        @if at % 2 == 0 { (words(piece, now)) } @else if at + 1 < pieces.len() { code { (piece) } } @else { "`" (words(piece, now)) }
     } }
+}
+
+/// Returns `sentence` with relative times. `since`, `until` or `at` before a time changes with it, as in `for another 20s`.
+fn words(sentence: &str, now: Timestamp) -> Markup {
+    let mut parts: Vec<Markup> = Vec::new();
+    let mut before = "";
+    for word in sentence.split_inclusive(' ') {
+        let bare = word.trim_end_matches([' ', ',', '.', ';', ':', ')']);
+        let part = bare.parse().map_or_else(
+            |_| html! { (word) },
+            |at: Timestamp| {
+                let phrase = match before {
+                    "since " if at <= now => Some(format!("for {}", age(at, now))),
+                    "until " if at > now => Some(format!("for another {}", age(now, at))),
+                    "at " => Some(relative(at, now)),
+                    _ => None,
+                };
+                parts.truncate(parts.len() - usize::from(phrase.is_some()));
+                html! { (stamped(at, &phrase.unwrap_or_else(|| relative(at, now)))) (word[bare.len()..]) }
+            },
+        );
+        parts.push(part);
+        before = word;
+    }
+    html! { @for part in parts { (part) } }
+}
+
+fn relative(at: Timestamp, now: Timestamp) -> String {
+    if at > now { format!("in {}", age(now, at)) } else { format!("{} ago", age(at, now)) }
+}
+
+fn stamped(at: Timestamp, phrase: &str) -> Markup {
+    html! { time datetime=(at) title=(at) { (phrase) } }
 }
 
 /// A time relative to `now`. The exact one is its tooltip.
 pub(super) fn time(at: Timestamp, now: Timestamp) -> Markup {
-    html! { time datetime=(at) title=(at) { @if at > now { (age(now, at)) " from now" } @else { (age(at, now)) " ago" } } }
+    stamped(at, &relative(at, now))
 }
 
 /// Returns the name of a phase in addresses and styles.
@@ -184,22 +213,27 @@ pub(super) fn badge(phase: Phase, word: &str) -> Markup {
     html! { span class={ "state " (slug(phase)) } { (text(word)) } }
 }
 
-/// The state of a Target. A Target whose own charts are in order shows its worst workload in `cells`.
-pub(super) fn state(snapshot: &Snapshot, state: &State, cells: &Row) -> Markup {
-    let sees_bindings = snapshot.namespace.is_none()
-        && snapshot.scope.is_none()
-        && snapshot.listing("ReleaseBinding") == Some(&Ok(()));
-    let workloads = cells.0.iter().filter_map(|(_, cell)| Some((cell.state?, cell.phase)));
-    match workloads.min().filter(|(worst, _)| *worst < WorkloadState::NotConfirmed) {
-        _ if state.phase != Phase::Ready => badge(state.phase, &state.reason),
-        Some((worst, phase)) => badge(phase, worst.as_str()),
-        None if state.is_unconfirmed() => badge(Phase::Idle, "Not confirmed"),
-        // A workload that the reader may not see can be behind.
-        None if !sees_bindings || cells.0.iter().any(|(_, cell)| cell.state.is_none()) => {
-            badge(Phase::Ready, "Ready")
-        }
-        None => badge(Phase::Ready, WorkloadState::Current.as_str()),
+/// Returns the label of a standing, and its name in addresses.
+pub(super) fn names(standing: Standing) -> (&'static str, &'static str) {
+    match standing {
+        Standing::Worst(WorkloadState::NotConfirmed) => ("Not confirmed", "not-confirmed"),
+        Standing::Worst(state) => (state.as_str(), state.in_words()),
+        Standing::Ready => ("Ready", "partly-seen"),
+        Standing::NoReleases => ("No Releases", "no-releases"),
     }
+}
+
+/// The standing of a Target, with the reason of its own `state` if that says more.
+pub(super) fn state(standing: Standing, state: &State) -> Markup {
+    let plain = [
+        INSTALL_FAILED,
+        installed::FAILED,
+        installed::INSTALLING,
+        installed::SILENT,
+        releases_resolved::NO_RELEASE_BINDINGS,
+    ];
+    let has_cause = state.phase != Phase::Ready && !plain.contains(&&*state.reason);
+    html! { span class={ "state " (slug(standing.phase())) } { (names(standing).0) @if has_cause { span { ": " (text(&state.reason)) } } } }
 }
 
 /// A link to the page of an object. `section` is `targets` or `releases`.
@@ -262,15 +296,11 @@ pub(super) fn bar(counts: &Counts, total: usize) -> Markup {
     }
 }
 
-/// The numbers of a bar, in words.
-pub(super) fn legend(counts: &Counts, word: fn(Phase) -> &'static str) -> Markup {
-    html! {
-        span.names {
-            @for (phase, count) in counts.iter().rev().filter(|(_, count)| *count > 0) {
-                (badge(phase, &format!("{} {}", grouped(count), word(phase)))) " "
-            }
-        }
-    }
+/// The numbers of a bar, each with its color and its words.
+pub(super) fn legend(counts: impl IntoIterator<Item = (Phase, &'static str, usize)>) -> Markup {
+    html! { span.names { @for (phase, words, count) in counts {
+        @if count > 0 { (badge(phase, &format!("{} {words}", grouped(count)))) " " }
+    } } }
 }
 
 /// A cause with its message, what to do, a command to copy, and the page of the manual.
@@ -329,11 +359,16 @@ pub(super) fn field(
 mod tests {
     #[test]
     fn a_message_gets_code_and_relative_times_but_no_other_markup() {
-        let time = r#"<time datetime="1970-01-01T00:05:00Z" title="1970-01-01T00:05:00Z">5m from now</time>"#;
+        let time = |at: &str, phrase: &str| format!(r#"<time datetime="{at}" title="{at}">{phrase}</time>"#);
+        let (past, future) = ("1969-12-31T23:59:42Z", "1970-01-01T00:05:00Z");
         for (message, expected) in [
             ("run `a <b>` now", "run <code>a &lt;b&gt;</code> now".to_owned()),
             ("a ` <i>", "a ` &lt;i&gt;".to_owned()),
-            ("until 1970-01-01T00:05:00Z, or", format!("until {time}, or")),
+            (&format!("soaks until {future}, or"), format!("soaks {}, or", time(future, "for another 5m"))),
+            (&format!("was valid until {past}"), format!("was valid until {}", time(past, "18s ago"))),
+            (&format!("silent since {past}: a"), format!("silent {}: a", time(past, "for 18s"))),
+            (&format!("starts at {future}"), format!("starts {}", time(future, "in 5m"))),
+            (past, time(past, "18s ago")),
         ] {
             assert_eq!(super::prose(message, jiff::Timestamp::UNIX_EPOCH).into_string(), expected);
         }

@@ -18,6 +18,7 @@ use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::Counts;
 use solar_explain::grid::{ACCEPTED, Cell, Grid};
 use solar_explain::phase::Phase;
+use solar_explain::standing::sees_all;
 use solar_explain::{Explanation, Object, Snapshot};
 use solar_rollout::Order;
 use solar_terminal::program::as_typed;
@@ -80,17 +81,15 @@ pub(super) fn stage(stage: &StageStatus) -> Markup {
     for (phase, number) in [(Phase::Updating, pending), (Phase::Failed, failed), (Phase::Silent, silent)] {
         counts[phase] = count(number);
     }
-    let word = |phase| if phase == Phase::Updating { "pending" } else { parts::slug(phase) };
-    let legend = parts::legend(&counts, word);
+    let legend = parts::legend(counts.iter().rev().map(|(phase, count)| (phase, parts::slug(phase), count)));
     counts[Phase::Ready] = count(done);
     html! { b { (text(name)) } (parts::bar(&counts, count(total))) span { (grouped(count(done))) " of " (grouped(count(total))) " done " @if let Some(it) = unchanged { "(" (grouped(count(it))) " unchanged) " } (legend) } }
 }
 
 /// The numbers of `cells` by the states of their workloads, the best first.
 fn legend(cells: &Tally) -> Markup {
-    html! { span.names { @for ((state, phase), count) in cells.iter().rev() {
-        (badge(*phase, &format!("{} {}", grouped(*count), state.map_or("other", WorkloadState::in_words)))) " "
-    } } }
+    let words = |state: Option<WorkloadState>| state.map_or("other", WorkloadState::in_words);
+    parts::legend(cells.iter().rev().map(|((state, phase), count)| (*phase, words(*state), *count)))
 }
 
 /// The number of cells for each state and color.
@@ -201,7 +200,8 @@ pub(super) fn page(
         div { (changes) }
         div { @if let Some((stages, state)) = stages.zip(state) { (timeline::of(snapshot, name, stages, state, now)) } }
         h2 { "What runs where" }
-        @if let Some(it) = condition::find(&release.status.get().conditions, conditions::installed::TYPE) { p { (parts::prose(&it.message, now)) } }
+        // The status also counts the Targets that the reader does not see.
+        @if let Some(it) = condition::find(&release.status.get().conditions, conditions::installed::TYPE).filter(|_| !sees_all(snapshot)) { p { (parts::prose(&it.message, now)) } }
         p.names { (legend(&tally)) a href={ "/" (Filter::default().link("release", &name.to_string())) } { "Show " (counted(cells.len(), "Target")) " in the fleet" } }
         div.table { table.wide {
             thead { tr { th { "Installed version" } th { "State" } th { "Count" } th { "Targets" } } }

@@ -6,6 +6,7 @@ use solar_api::conditions::installed;
 use solar_core::naming::object::ObjectName;
 use solar_explain::grid::{Grid, Row};
 use solar_explain::phase::Phase;
+use solar_explain::standing::Standing;
 use solar_explain::{Node, Object, ObjectFinding, Snapshot, Tree};
 use solar_terminal::age;
 
@@ -23,9 +24,10 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
     let report = target.and_then(|target| snapshot.cache.reports.get(name)?.of_target(target).ok());
     let grid = Grid::new(snapshot, now);
     let picture = Picture { target: name, cells: grid.row(name), grid, now };
+    let standing = state.as_ref().map(|it| Standing::of(snapshot, it, &picture.cells));
     let below = html! {
-        @if let Some(state) = &state {
-            (parts::state(snapshot, state, &picture.cells)) @if let Some(since) = state.since.filter(|_| state.phase != Phase::Ready) { " for " (age(since, now)) } " · "
+        @if let Some((state, standing)) = state.as_ref().zip(standing) {
+            (parts::state(standing, state)) @if let Some(since) = state.since.filter(|_| state.phase != Phase::Ready) { " for " (age(since, now)) } " · "
         }
         @if let Some(report) = report {
             "Last report " (age(report.time(), now)) " ago"
@@ -36,7 +38,7 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
         }
     };
     let body = html! {
-        (parts::headline(state.as_ref().map_or(tree.root.phase().min(Phase::Idle), |it| it.phase), &title, below))
+        (parts::headline(standing.map_or(tree.root.phase().min(Phase::Idle), Standing::phase), &title, below))
         p.names { @for (key, value) in target.iter().flat_map(|it| &it.labels) {
             @let label = format!("{key}={value}");
             a.label href={ "/" (Filter::default().link("label", &label)) } { (label) }

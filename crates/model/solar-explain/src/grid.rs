@@ -25,6 +25,9 @@ use crate::{Object, Query, Snapshot, commits};
 /// The word for a workload of which the reader may see no more than that.
 pub const ACCEPTED: &str = "Accepted";
 
+/// The words for a workload whose Release asks for a version that is missing, or that the reader may not see.
+const WANTED_UNKNOWN: &str = "Wanted version unknown";
+
 /// The cells of a fleet at one time.
 pub struct Grid<'s> {
     snapshot: &'s Snapshot,
@@ -72,6 +75,11 @@ impl Cell {
             (Some(state), "") => state.to_owned(),
             (Some(state), cause) => format!("{state}: {cause}"),
         }
+    }
+
+    /// Returns whether it is a workload whose state the reader cannot see.
+    pub fn is_unseen(&self) -> bool {
+        [ACCEPTED, WANTED_UNKNOWN].contains(&self.cause)
     }
 
     /// Returns what the status of a binding says about a Target that the reader may not see.
@@ -270,7 +278,7 @@ fn describe(
         (Behind, State::Suspended) => (Phase::Idle, "Suspended"),
         (Behind, State::Waiting(_)) => (Phase::Idle, "Waiting"),
         // The reader may not see the ComponentVersion, so the workload may well be current.
-        (Behind, _) if wanted.is_none() => return (None, Phase::Idle, "Wanted version unknown"),
+        (Behind, _) if wanted.is_none() => return (None, Phase::Idle, WANTED_UNKNOWN),
         (Behind | NotConfirmed, _) => (Phase::Idle, ""),
         (Updating, State::Waiting(_)) => (Phase::Updating, "Waiting"),
         (Updating, State::Unhealthy(_)) => (Phase::Updating, problem.unwrap_or(UNHEALTHY)),

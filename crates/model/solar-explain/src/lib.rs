@@ -22,6 +22,7 @@ mod references;
 pub mod releases;
 mod scope;
 mod snapshot;
+pub mod standing;
 mod tree;
 pub mod triage;
 
