@@ -13,7 +13,9 @@ use crate::{Story, all, story};
 /// The seeds that always run as tests. Seeds that once found a bug stay here.
 const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 41, 65, 73, 100, 137, 140_975, 141_572];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
-const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 15, 25, 38, 41, 2148, 100_224, 110_176, 121_308, 121_312, 141_078];
+/// 3, 17 and 30 have `maxOffline`.
+const ROLLOUT_SEEDS: &[u64] =
+    &[0, 3, 6, 8, 15, 17, 25, 30, 38, 41, 2148, 100_224, 110_176, 121_308, 121_312, 141_078];
 /// The same for the story of health.
 const HEALTH_SEEDS: &[u64] = &[0, 1, 2, 3, 100_077, 121_809, 130_037, 130_319];
 /// The same for the story of teams.

@@ -50,6 +50,8 @@ pub struct Attempt {
     founders: BTreeMap<String, usize>,
     /// The stages that had Targets before a later one got the revision.
     manned: BTreeSet<usize>,
+    /// The stages in which a Target may have been offline.
+    with_offline: BTreeSet<usize>,
     /// The stages in which a Target has had the revision.
     visited: BTreeSet<usize>,
     furthest: usize,
@@ -88,6 +90,18 @@ impl Attempt {
     pub fn note_healthy(&mut self, name: &str, age: u64) {
         self.healthy_for.insert(name.to_owned(), age);
         self.failed.remove(name);
+    }
+
+    /// Takes note of the Targets that `maxOffline` may excuse. They have not reported since the rollout began, and have no later
+    /// revision than the `proven` one. All others must still show that the revision works.
+    pub fn note_offline(&mut self, proven: Revision, Facts { plan, sites, now, .. }: Facts<'_>) {
+        for (name, site) in sites.iter().filter(|_| plan.max_offline.is_some()) {
+            let is_quiet = site.is_responsive.may_be(false, now) || site.heard.is_none();
+            if is_quiet && !is_known(self.began, site.heard_at) && site.given.get() <= Some(proven) {
+                self.founders.remove(name);
+                self.with_offline.extend(site.stage.possible(now));
+            }
+        }
     }
 
     /// Takes note of the stages and the failures of the Targets.
@@ -171,6 +185,7 @@ impl Attempt {
             let is_untouched = !(self.visited.contains(&at)
                 || may_be_rendered
                 || stage.has_budget()
+                || self.with_offline.contains(&at)
                 || self.is_expedited && at > 0);
             if stage.min_targets > 0 && is_untouched {
                 return Err(format!("stage {name} has minTargets, and no Target has had it there"));

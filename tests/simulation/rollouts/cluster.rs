@@ -37,6 +37,8 @@ const BETWEEN_RESTARTS: u64 = 5;
 pub enum Trouble {
     /// It installs, but does not report.
     Silent,
+    /// It falls silent when it installs this revision, and stays so.
+    CutOffBy(Revision),
     FailsToInstall,
     Crashes,
     /// The node of its Pod is down, and reboots when the cluster is repaired.
@@ -241,6 +243,9 @@ impl Cluster {
     ) -> Option<(News, TargetReportSpec)> {
         let chart = self.pinned.or(self.charts.len().checked_sub(1).filter(|_| second >= self.busy_until))?;
         let (revision, is_leaving) = (self.charts[chart].revision?, self.trouble == Some(Trouble::SailsAway));
+        if self.trouble == Some(Trouble::CutOffBy(revision)) {
+            self.trouble = Some(Trouble::Silent);
+        }
         self.pinned = self.pinned.or(is_leaving.then_some(chart));
         let outcome = self.outcome(revision, qualities[&revision], second);
         let (uid, request) = (&target["metadata"]["uid"], &target["status"]["reportRequestTime"]);

@@ -2,6 +2,7 @@
 //!
 //! - A revision only leaves a stage on evidence, so a revision that is unhealthy everywhere stays in its first stage.
 //! - No Target gets a revision before its approval, outside its window, beyond its batch, or in a pause or a stall.
+//! - `maxOffline` excuses no cluster that a change has cut off, in that rollout or in a later one.
 //! - An expedited revision may skip the waits. It still needs a healthy cluster, and stops on failures.
 //! - Only a revision that has failed on a cluster withdraws itself. A lost node or an old report never withdraws one.
 //! - No Target keeps a withdrawn revision, or changes in an undo that did not concern it.
@@ -21,6 +22,8 @@ pub struct Judge {
     pub content: Recent<Revision>,
     /// The stable revision in its status.
     pub stable: Recent<Revision>,
+    /// The revisions that have been stable.
+    proven: BTreeSet<Revision>,
     pub is_paused: Recent<bool>,
     /// Whether failures stall the rollout, and `undoAfter` runs.
     pub is_stalled: Recent<bool>,
@@ -45,6 +48,7 @@ impl Judge {
         Self {
             content: Recent::new(first, 0),
             stable: Recent::new(first, 0),
+            proven: [first].into(),
             is_paused: Recent::new(false, 0),
             is_stalled: Recent::new(false, 0),
             attempts: [(first, Attempt::default())].into(),
@@ -104,7 +108,9 @@ impl Judge {
             self.disapproved.insert(before);
             for (name, site) in facts.sites.iter().filter(|(_, site)| how == Undo::Plain && site.is_free(now))
             {
-                let has = site.given.sure(now).flatten();
+                // A Target that has missed a window gets the stable revision with or without the undo.
+                let is_late = |has: &Revision| revision == self.stable.get() && self.proven.contains(has);
+                let has = site.given.sure(now).flatten().filter(|has| !is_late(has));
                 if let Some(has) = has.filter(|has| *has != revision && !self.undone.contains_key(has)) {
                     return Err(format!("the undo of {before} takes {name} from {has} to {revision}"));
                 }
@@ -165,6 +171,7 @@ impl Judge {
         if self.withdrawn.remove(&stable).is_some_and(|since| is_known(since, facts.now)) {
             return Err(format!("{stable} is withdrawn, and has become stable"));
         }
+        self.proven.insert(stable);
         let attempt = self.attempt(stable);
         if attempt.is_at_once {
             return Ok(());
@@ -208,7 +215,9 @@ impl Judge {
         let (content, now) = (self.content.get(), facts.now);
         for revision in self.content.possible(now) {
             let is_current = revision == content && !self.withdrawn.contains_key(&content);
-            self.attempts.get_mut(&revision).unwrap().watch(facts, is_current);
+            let attempt = self.attempts.get_mut(&revision).unwrap();
+            attempt.note_offline(*self.proven.last().unwrap(), facts);
+            attempt.watch(facts, is_current);
         }
         if let Some(reverted) = self.reverted.take_if(|_| self.content.sure(now).is_some()) {
             self.withdrawn.entry(reverted).or_insert(now);

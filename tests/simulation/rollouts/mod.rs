@@ -10,6 +10,7 @@ mod cluster;
 mod commands;
 mod ending;
 mod judge;
+mod offline;
 mod plan;
 mod recent;
 mod site;

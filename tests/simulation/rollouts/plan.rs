@@ -58,6 +58,8 @@ pub struct Plan {
     pub is_about_health: bool,
     /// Whether users expedite a revision that waits.
     pub is_urgent: bool,
+    /// With `maxOffline`, clusters are also switched off and cut off.
+    pub max_offline: Option<Value>,
 }
 
 impl Stage {
@@ -114,8 +116,15 @@ impl Plan {
             is_about_health,
             has_profile: rng.bool(),
             has_api_faults: seed % 2 == 1,
-            // The seed itself decides this, so that the known seeds draw the same numbers.
+            // The seed itself decides these, so that the known seeds draw the same numbers.
             is_urgent: seed % 10 == 5,
+            max_offline: match seed % 20 {
+                _ if is_about_health => None,
+                2 | 3 => Some("50%".into()),
+                10 | 17 => Some("100%".into()),
+                14 => Some(1.into()),
+                _ => None,
+            },
         }
     }
 
@@ -131,6 +140,11 @@ impl Plan {
     /// Returns `spec.rollout`.
     pub fn spec(&self) -> Value {
         let stages: Vec<_> = self.stages.iter().map(Stage::spec).collect();
-        json!({ "stages": stages, "undoAfter": self.undoes_by_itself.then(|| format!("{UNDO_AFTER}s")) })
+        let mut spec =
+            json!({ "stages": stages, "undoAfter": self.undoes_by_itself.then(|| format!("{UNDO_AFTER}s")) });
+        if let Some(most) = &self.max_offline {
+            spec["maxOffline"] = most.clone();
+        }
+        spec
     }
 }

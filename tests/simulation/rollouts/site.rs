@@ -24,6 +24,8 @@ pub struct Site {
     pub given: Recent<Option<Revision>>,
     /// The last report that has reached the API server.
     pub heard: Option<News>,
+    /// When that was, or else when the Target was added.
+    pub heard_at: Moment,
 }
 
 impl Site {
@@ -38,6 +40,7 @@ impl Site {
             is_responsive: Recent::new(true, now),
             given: Recent::new(None, now),
             heard: None,
+            heard_at: now,
         }
     }
 

@@ -80,8 +80,18 @@ impl World {
         self.site(name).cluster.trouble = Some(trouble);
         // Otherwise the story is over before the Target counts as silent.
         if trouble == Trouble::Silent && self.rng.bool() {
-            self.sim.patch("targets", "fleet", name, json!({ "spec": { "reportInterval": "10s" } })).await;
+            self.shorten_interval(name).await;
         }
+    }
+
+    pub async fn switch_off(&mut self, name: &str) {
+        self.note(format!("{name} is switched off"));
+        self.site(name).cluster.trouble = Some(Trouble::Silent);
+        self.shorten_interval(name).await;
+    }
+
+    async fn shorten_interval(&self, name: &str) {
+        self.sim.patch("targets", "fleet", name, json!({ "spec": { "reportInterval": "10s" } })).await;
     }
 
     pub async fn repair(&mut self, name: &str) {

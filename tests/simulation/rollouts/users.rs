@@ -7,7 +7,7 @@ use super::world::World;
 
 /// Each further Target makes a seed slower.
 const MAX_TARGETS: usize = 5;
-const MAX_REVISIONS: usize = 5;
+pub const MAX_REVISIONS: usize = 5;
 
 impl World {
     /// Lets one thing happen, and then some time pass.
@@ -92,6 +92,9 @@ impl World {
     /// Applies a new revision. Some of the good ones fail on one cluster.
     async fn change(&mut self) {
         if self.qualities.len() == MAX_REVISIONS {
+            return;
+        }
+        if self.plan.max_offline.is_some() && self.rng.u32(0..4) > 0 && self.lose_a_cluster().await {
             return;
         }
         let quality = match self.rng.u32(0..10) {

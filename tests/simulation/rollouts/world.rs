@@ -303,7 +303,7 @@ impl World {
             let mut report = json!(TargetReport::new(name, report));
             report["metadata"]["namespace"] = "fleet".into();
             self.sim.server.install(report).unwrap();
-            site.heard = Some(news);
+            (site.heard, site.heard_at) = (Some(news), self.now);
             self.judge.heard(name, news);
             heard.push(format!("  {name} reports {} as {:?}", news.revision, news.outcome));
         }
