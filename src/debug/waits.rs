@@ -1,15 +1,18 @@
 //! What an object waits for: its [`Explanation`], continued through actors and jobs to the render pool and the registry host.
 
 use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::Snapshot;
 use serde::Serialize;
+use solar_api::conditions::installed;
 use solar_core::naming::object::ObjectName;
 use solar_core::render_task::{CachedRenderTask, RENDER_TASK};
+use solar_core::reporting::condition;
 use solar_core::reporting::wording::counted;
 use solar_core::store::actor::{ActorKey, ActorKind};
 use solar_core::targets::TARGET;
 use solar_explain::advice::{self, Advice};
-use solar_explain::{Cause, Explanation, Facts, Object, explain};
+use solar_explain::{Cause, Explanation, Facts, Object, escape, explain};
 
 use super::actors::hang;
 use super::parts::Parts;
@@ -139,6 +142,19 @@ impl Chain {
     }
 }
 
+/// Returns the condition of a Release that names a failed workload. Such a Release can still be ready.
+fn failure(conditions: &[Condition]) -> Option<Condition> {
+    condition::find(conditions, installed::TYPE).filter(|it| it.reason == installed::FAILED).cloned()
+}
+
+fn list_workloads(release: &ObjectName) -> Advice {
+    Advice {
+        fix: "Find the clusters on which it fails.".to_owned(),
+        command: format!("solar-controller status {}", escape::word(&format!("release/{release}"))),
+        docs: format!("{}troubleshoot#a-release-fails-on-a-cluster", advice::DOCS),
+    }
+}
+
 /// Where the state of objects and actors comes from.
 pub struct Sources<'a> {
     pub facts: Facts<'a>,
@@ -166,7 +182,16 @@ impl Sources<'_> {
                 chain.push(Link::object(kind, &key.object, "is ready", since));
             }
             (None, RENDER_TASK) => ends("has pushed its chart"),
-            (None, _) => self.actor(&mut chain, key, kind),
+            (None, _) => {
+                match cached.filter(|_| kind == "Release").and_then(|it| failure(&it.conditions())) {
+                    Some(failure) => {
+                        let since = Some(failure.last_transition_time.0);
+                        chain.push(Link::object(kind, &key.object, "has failed workloads", since));
+                        chain.breaks(failure.message, list_workloads(&key.object));
+                    }
+                    None => self.actor(&mut chain, key, kind),
+                }
+            }
         }
         chain
     }

@@ -152,8 +152,12 @@ fn only_the_release_manager_passes_the_check_and_only_in_her_name(scene: &Scene,
 
 fn a_team_plans_and_sees_its_state_with_one_namespace(scene: &Scene) {
     let status = || scene.run("ann", "status -n bakery --check");
-    wait_until("the Release is ready", || status().1.contains("Ready")).unwrap();
-    assert!(status().0 == Some(0) && status().1.contains("are not shown"), "{:?}", status());
+    wait_until("the Release is ready", || status().0 == Some(0) && !status().1.contains("REASON")).unwrap();
+    assert!(
+        status().1.contains("bakery/bakery-app") && status().1.contains("are not shown"),
+        "{:?}",
+        status()
+    );
 
     let mut release = scene.release("bakery");
     let plan = |release: &Value| {

@@ -1,5 +1,6 @@
 //! Prints the summary of the fleet.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
@@ -32,6 +33,7 @@ pub(super) fn text(
     let mut text = releases::text(releases, terminal, shows_all);
     text += &match summary.targets {
         0 if summary.unchecked.contains_key("Target") => "You may not list the Targets here.\n".to_owned(),
+        0 if !summary.elsewhere.is_empty() => String::new(),
         0 => "There are no Targets here. Check --namespace and --context, or add a cluster with `connect`.\n"
             .to_owned(),
         _ => numbers(summary, terminal),
@@ -44,7 +46,7 @@ pub(super) fn text(
     if summary.targets > 0 {
         text.push_str(&groups(summary, terminal, now, shows_all));
     }
-    text.push_str(&elsewhere(&summary.elsewhere, terminal));
+    text.push_str(&elsewhere(&summary.elsewhere));
     for Behind { release, revision, targets } in &summary.behind {
         let (word, on) = (terminal.paint(Color::Waiting, "Behind:"), counted(*targets, "Target"));
         let sentence = format!("revision {revision} of Release {release} has not reached {on}");
@@ -61,20 +63,14 @@ pub(super) fn text(
     text
 }
 
-/// Returns a table of the Releases whose Targets are not shown.
-fn elsewhere(releases: &[Elsewhere], terminal: Terminal) -> String {
-    if releases.is_empty() {
+/// Returns a line about the Releases whose Targets are not shown, if there are any.
+fn elsewhere(releases: &[Elsewhere]) -> String {
+    let namespaces: BTreeSet<_> = releases.iter().flat_map(|it| &it.namespaces).map(String::as_str).collect();
+    if namespaces.is_empty() {
         return String::new();
     }
-    let mut rows = vec![["RELEASE", "STATE", "TARGETS", "IN NAMESPACE"].map(Cell::from)];
-    for Elsewhere { release, state, targets, namespaces } in releases {
-        let namespaces = namespaces.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-        rows.push([&**release, *state, &grouped(*targets), &namespaces].map(Cell::from));
-    }
-    format!(
-        "\nThe Targets of these Releases are not shown, so their own statuses are all that counts:\n{}",
-        table(&rows, terminal)
-    )
+    let names = escape::line(&Vec::from_iter(namespaces).join(", "));
+    format!("\nThe Targets in {names} are not shown, so only the statuses of the Releases count for them.\n")
 }
 
 /// Returns the numbers of Targets.
@@ -83,9 +79,11 @@ fn numbers(summary: &Summary, terminal: Terminal) -> String {
     if summary.installed > 0 {
         let others = match summary.ready - summary.installed {
             0 => String::new(),
-            others => format!(", {} without a report", grouped(others)),
+            others => format!(", {} not confirmed", grouped(others)),
         };
-        text.extend([format!("Of the ready ones: {} installed{others}\n", grouped(summary.installed))]);
+        // A Target that is behind has also installed all that it was given.
+        let installed = grouped(summary.installed);
+        text.extend([format!("Of the ready ones: {installed} installed what they were given{others}\n")]);
     }
     if summary.without_health > 0 {
         text.extend([format!(
@@ -168,7 +166,7 @@ fn verdict(summary: &Summary, terminal: Terminal) -> String {
 fn progress(summary: &Summary) -> String {
     let total = summary.ready + summary.updating;
     let percent = summary.ready * 100 / total;
-    format!("[{}] {percent} %\n", bar(summary.ready as u64, total as u64, BAR))
+    format!("[{}] {percent} % of the Targets are ready\n", bar(summary.ready as u64, total as u64, BAR))
 }
 
 /// Returns the first group that needs attention, with its namespace.

@@ -4,14 +4,15 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use serde::Serialize;
-use solar_api::conditions::{installed, summary};
+use solar_api::conditions::{deliverable, installed, summary};
 use solar_api::{TargetCounts, WorkloadCounts};
 use solar_core::delivery::WorkloadState;
+use solar_core::delivery::reasons::Need;
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 use solar_core::reporting::wording::counted;
-use solar_explain::Snapshot;
 use solar_explain::grid::Grid;
+use solar_explain::{Snapshot, escape};
 use solar_terminal::program::program_name;
 use solar_terminal::{Cell, Color, Terminal, table};
 
@@ -29,6 +30,9 @@ pub(super) struct Line {
     /// Why its change goes no further, or has not arrived yet.
     reason: Option<String>,
     message: Option<String>,
+    /// Whether a person decides about its open revision, and can compare that with a stable one.
+    #[serde(skip)]
+    needs_review: bool,
 }
 
 impl Line {
@@ -47,18 +51,22 @@ impl Line {
                 workloads: None,
                 reason: Some(reason.to_owned()),
                 message: Some(message.to_owned()),
+                needs_review: false,
             };
         }
         let is_counted = condition::find(&status.conditions, installed::TYPE)
             .is_some_and(|it| it.observed_generation == generation);
         let unready = condition::find(&status.conditions, summary::READY).filter(|it| it.status != "True");
         let summary = status.summary.unwrap_or_default();
+        let is_open =
+            release.rollout_state().is_some_and(|it| !it.stable.is_empty() && it.stable != it.revision);
         Self {
             release: name.to_string(),
             wants,
             workloads: summary.workloads.or(status.targets.map(without_summary)).filter(|_| is_counted),
             reason: unready.map(|it| it.reason.clone()).or(summary.reason),
             message: unready.map(|it| it.message.clone()),
+            needs_review: is_open && unready.is_some_and(|it| Need::of(&it.reason) == Some(Need::Person)),
         }
     }
 
@@ -70,6 +78,22 @@ impl Line {
     /// Returns whether nothing is wrong with it, and nothing waits.
     fn is_quiet(&self) -> bool {
         self.worst() >= WorkloadState::NotConfirmed && self.reason.is_none()
+    }
+
+    /// Returns the states of its workloads.
+    fn counts(&self) -> String {
+        match self.workloads {
+            None if self.reason.as_deref() != Some(deliverable::NOT_ACCEPTED) => {
+                WorkloadState::NotConfirmed.in_words().to_owned()
+            }
+            counts => WorkloadState::describe(counts.unwrap_or_default()),
+        }
+    }
+
+    /// Returns the command that lists the commits of its change, if that waits for a person.
+    pub fn review(&self) -> Option<String> {
+        let command = || format!("{} rollout diff {}", program_name(), escape::word(&self.release));
+        self.needs_review.then(|| format!("What the waiting change contains: {}", command()))
     }
 
     /// Returns its reason with the whole message.
@@ -115,12 +139,14 @@ pub(super) fn text(lines: &[Line], terminal: Terminal, shows_all: bool) -> Strin
     let is_folded = |line: &&Line| !shows_all && lines.len() > MOST && line.is_quiet();
     let (folded, shown): (Vec<_>, Vec<_>) = lines.iter().partition(is_folded);
     let row = |line: &&Line| {
-        let counts = line
-            .workloads
-            .map_or_else(|| WorkloadState::NotConfirmed.in_words().to_owned(), WorkloadState::describe);
         let (wants, reason) =
             (line.wants.as_deref().unwrap_or("unknown"), line.reason.as_deref().unwrap_or_default());
-        [Cell::from(&*line.release), wants.into(), Cell::colored(counts, color(line.worst())), reason.into()]
+        [
+            Cell::from(&*line.release),
+            wants.into(),
+            Cell::colored(line.counts(), color(line.worst())),
+            reason.into(),
+        ]
     };
     let rows: Vec<_> = [["RELEASE", "WANTS", "TARGETS", "REASON"].map(Cell::from)]
         .into_iter()
@@ -136,9 +162,10 @@ pub(super) fn text(lines: &[Line], terminal: Terminal, shows_all: bool) -> Strin
         }
     }
     if let Some(first) = lines.first().filter(|line| !line.is_quiet()) {
-        let name = solar_explain::escape::word(&format!("release/{}", first.release));
+        let name = escape::word(&format!("release/{}", first.release));
         let _ = writeln!(text, "What runs where: {} status {name}", program_name());
     }
+    text.extend(lines.iter().find_map(Line::review).map(|it| it + "\n"));
     if text.is_empty() { text } else { text + "\n" }
 }
 
@@ -149,7 +176,8 @@ mod tests {
     fn line(name: &str, [current, behind]: [i32; 2], reason: Option<&str>) -> Line {
         let workloads = Some(WorkloadCounts { current, behind, ..WorkloadCounts::default() });
         let (release, wants) = (format!("fleet/{name}"), Some("1.0.0 (8edd166)".to_owned()));
-        Line { release, wants, workloads, reason: reason.map(str::to_owned), message: None }
+        let needs_review = reason == Some("AwaitingApproval");
+        Line { release, wants, workloads, reason: reason.map(str::to_owned), message: None, needs_review }
     }
 
     #[test]
@@ -163,6 +191,7 @@ fleet/web  1.0.0 (8edd166)  1 current, 3 behind  AwaitingApproval
 fleet/db   1.0.0 (8edd166)  4 current            Paused
 9 Releases: current. Add --all to see them.
 What runs where: solar-controller status release/fleet/web
+What the waiting change contains: solar-controller rollout diff fleet/web
 
 ";
         assert_eq!(text(&lines, Terminal::default(), false), expected);

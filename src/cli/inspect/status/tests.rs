@@ -58,7 +58,7 @@ fn failures_come_first_and_then_the_oldest_problem() {
     let text = print::text(&summary(&fleet), &[], Terminal::default(), at(1_000), false);
     let expected = "\
 7 Targets: 3 failed, 1 updating, 1 suspended or without Releases, 2 ready
-[####################----------] 66 %
+[####################----------] 66 % of the Targets are ready
 
 NAMESPACE  READY  REASON         TARGETS  SINCE  OLDEST  MESSAGE
 old        1/3    ReleaseFailed  2        5m     b       why ReleaseFailed

@@ -8,6 +8,7 @@ use serde::Serialize;
 use solar_api::WorkloadCounts;
 use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::grouped;
 use solar_core::store::table::IndexKey;
 use solar_explain::grid::{Cell, Grid};
 use solar_explain::{DELIVERIES, Gap, Object, Snapshot, escape, names};
@@ -15,6 +16,9 @@ use solar_fleet::Source;
 use solar_terminal::{self as terminal, Color, Output, Terminal, table};
 
 use super::releases::{Line, color};
+
+/// The most objects that are named in front of a message.
+const NAMED: usize = 3;
 
 /// One Release on one Target, in JSON.
 #[derive(Serialize)]
@@ -105,31 +109,65 @@ fn print(snapshot: &Snapshot, object: &Object, output: Output, terminal: Termina
         format!(": {}", WorkloadState::describe(counts))
     };
     let mut lines = vec![format!("{object}{wants}{counts}")];
-    lines.extend(release.and_then(|it| Line::of(&grid, it).sentence()));
+    lines.extend(
+        release.map(|it| Line::of(&grid, it)).iter().flat_map(|it| [it.sentence(), it.review()]).flatten(),
+    );
     lines.extend(snapshot.warnings().into_iter().map(|it| format!("Warning: {it}")));
     let heading = lines.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\n");
     if cells.is_empty() {
         return format!("{heading}\nNothing is bound to it.");
     }
-    let row = |(other, cell): &(ObjectName, Cell)| {
-        let waits = snapshot
-            .cache
-            .releases
-            .get(other)
-            .filter(|_| is_target && cell.state == Some(WorkloadState::Behind));
-        let message = cell.message.clone().or_else(|| Line::of(&grid, waits?).sentence());
+    let message = |(other, cell): &(ObjectName, Cell)| {
+        let is_behind = is_target && cell.state == Some(WorkloadState::Behind);
+        let waits = snapshot.cache.releases.get(other).filter(|_| is_behind);
+        cell.message.clone().or_else(|| Line::of(&grid, waits?).sentence())
+    };
+    // The edge of a screen would cut the messages, so they follow the table there.
+    let has_column = terminal.width.is_none();
+    let row = |entry @ (other, cell): &(ObjectName, Cell)| {
         [
             other.to_string().into(),
             terminal::Cell::colored(cell.label(), cell.state.map_or(Color::Dim, color)),
             cell.version.as_deref().unwrap_or("unknown").into(),
             grid.wanted(other).filter(|_| is_target).unwrap_or_default().into(),
-            message.unwrap_or_default().into(),
+            has_column.then(|| message(entry)).flatten().unwrap_or_default().into(),
         ]
     };
     let titles = [if is_target { "RELEASE" } else { "TARGET" }, "STATE", "RUNS", "WANTS", "MESSAGE"]
         .map(terminal::Cell::from);
-    format!(
-        "{heading}\n\n{}",
-        table(&[titles].into_iter().chain(cells.iter().map(row)).collect::<Vec<_>>(), terminal)
-    )
+    let rows: Vec<_> = [titles].into_iter().chain(cells.iter().map(row)).collect();
+    let below = cells.iter().filter(|_| !has_column).filter_map(|it| Some((&it.0, message(it)?)));
+    format!("{heading}\n\n{}{}", table(&rows, terminal), notes(below))
+}
+
+/// Returns each message once, below the objects that have it. The messages keep their order.
+fn notes<'a>(messages: impl Iterator<Item = (&'a ObjectName, String)>) -> String {
+    let mut groups = BTreeMap::<_, (usize, Vec<_>)>::new();
+    for (at, (name, message)) in messages.enumerate() {
+        groups.entry(message).or_insert((at, Vec::new())).1.push(name);
+    }
+    let mut groups = Vec::from_iter(groups);
+    groups.sort_by_key(|(_, (first, _))| *first);
+    let note = |(message, (_, names)): &(String, (usize, Vec<&ObjectName>))| {
+        let named = names.iter().take(NAMED).map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let more = match names.len().saturating_sub(NAMED) {
+            0 => String::new(),
+            more => format!(" and {} more", grouped(more)),
+        };
+        format!("\n{}{more}:\n  {}\n", escape::line(&named), escape::line(message))
+    };
+    groups.iter().map(note).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_that_objects_share_is_printed_once() {
+        let names = ["a", "b", "c", "d", "e"].map(|it| ObjectName::new("f", it));
+        let messages = ["slow", "held\nhere", "slow", "slow", "slow"].map(str::to_owned);
+        let expected = "\nf/a, f/c, f/d and 1 more:\n  slow\n\nf/b:\n  held here\n";
+        assert_eq!(notes(names.iter().zip(messages)), expected);
+    }
 }

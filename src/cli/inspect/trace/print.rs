@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use serde_json::json;
+use solar_api::conditions::installed;
 use solar_explain::advice::Advice;
 use solar_explain::{Node, ObjectFinding, Tree, escape};
 use solar_terminal::program::as_typed;
@@ -65,7 +66,9 @@ impl Rows<'_> {
         let title = if is_local { format!("{} {}", node.kind, node.name) } else { node.object().to_string() };
         let mut start = [marker, Cell::from(format!("{branch}{title}"))];
         let mut above = "";
-        for finding in &node.findings {
+        // The reason of a Release's `Installed` is `Installing` even if nothing is under way. Its detail has the real states.
+        let has_states = node.kind == "Release" && !node.detail.is_empty();
+        for finding in node.findings.iter().filter(|it| !has_states || it.type_ != installed::TYPE) {
             let guide = if node.children.is_empty() { below.to_owned() } else { format!("{below}│") };
             let [marker, object] = std::mem::replace(&mut start, [none(), guide.into()]);
             let matters = finding.state != "ready";
@@ -81,8 +84,8 @@ impl Rows<'_> {
             ]);
             above = &finding.message;
         }
+        let [marker, object] = start;
         if node.findings.is_empty() {
-            let [marker, object] = start;
             self.cells.push([
                 marker,
                 object,
@@ -90,6 +93,8 @@ impl Rows<'_> {
                 none(),
                 Cell::colored(&*node.detail, Color::Dim),
             ]);
+        } else if has_states {
+            self.cells.push([marker, object, Cell::from(&*node.detail).spanning(), none(), none()]);
         }
         for (at, child) in node.children.iter().enumerate() {
             let is_last = at + 1 == node.children.len();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StageStatus;
 use solar_api::conditions::{deliverable, rolled_out};
+use solar_core::delivery::WorkloadState;
 use solar_core::delivery::reasons::{DeliverableReason, Need};
 use solar_core::reporting::condition;
 use solar_core::reporting::wording::counted;
@@ -124,8 +125,13 @@ fn ending(is_rolled_out: bool, reason: &str, hold: Option<&str>) -> Option<u8> {
 /// Returns why Targets keep the revision from their clusters by themselves. That also happens outside the stages, as in a first
 /// installation, or on a Target that joins.
 fn hold<'a>(subject: &'a Subject<'_>) -> Option<&'a Condition> {
-    let found = condition::find(&subject.release.status.as_ref()?.conditions, deliverable::TYPE)?;
+    let found = obstacle(subject)?;
     DeliverableReason::named(&found.reason)?.meaning().withholds_revision.then_some(found)
+}
+
+/// Returns the condition `Deliverable`, which only exists while a Target holds or refuses the Release.
+fn obstacle<'a>(subject: &'a Subject<'_>) -> Option<&'a Condition> {
+    condition::find(&subject.release.status.as_ref()?.conditions, deliverable::TYPE)
 }
 
 fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
@@ -133,7 +139,8 @@ fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
         return UNSEEN.to_owned();
     };
     let mut line = escape::line(&format!("{}: {}", condition.reason, condition.message));
-    if let Some(hold) = hold(subject) {
+    // Without stages, the main condition repeats it.
+    if let Some(hold) = obstacle(subject).filter(|it| it.message != condition.message) {
         let _ = write!(line, "\n{}", escape::line(&format!("{}: {}", hold.reason, hold.message)));
     }
     if let Some(count) = subject.state().ok().and_then(|state| state.without_health) {
@@ -143,10 +150,17 @@ fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
         );
     }
     let stages = subject.state().map_or(&[][..], |state| &state.stages);
-    if stages.is_empty() || !has_bars {
+    if !has_bars {
         return line;
     }
-    let header = ["STAGE", "", "DONE", "PENDING", "FAILED", "SILENT"].map(Cell::from);
+    // A complete rollout does not mean that its workloads are still healthy.
+    if let Some(counts) = subject.release.status.as_ref().and_then(|it| it.summary.as_ref()?.workloads) {
+        line = format!("Targets: {}\n{line}", WorkloadState::describe(counts));
+    }
+    if stages.is_empty() {
+        return line;
+    }
+    let header = ["STAGE", "", "DONE", "UPDATING", "FAILED", "SILENT"].map(Cell::from);
     let rows: Vec<_> = [header].into_iter().chain(stages.iter().map(row)).collect();
     format!("{}\n{line}", table(&rows, terminal))
 }

@@ -5,7 +5,7 @@ use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_api::{
     CheckReference, CheckResult, Release, ReleaseStatus, RolloutPhase, RolloutStatus, StagePhase,
 };
-use solar_core::delivery::reasons::{DeliverableReason, RolloutReason};
+use solar_core::delivery::reasons::{DeliverableReason, Need};
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 use solar_core::rollout;
@@ -47,10 +47,7 @@ fn asks_for_check(condition: &Condition) -> bool {
 /// Returns whether no check can follow until something is corrected. Without stages, the main condition is `Ready`, which also repeats
 /// the faults of the spec.
 fn is_stuck(condition: &Condition) -> bool {
-    match RolloutReason::named(&condition.reason) {
-        Some(reason) => reason.meaning().need.is_stuck(),
-        None => STALLED.contains(&&*condition.reason) || condition.reason == deliverable::HELD,
-    }
+    Need::of(&condition.reason).is_some_and(Need::is_stuck) || STALLED.contains(&&*condition.reason)
 }
 
 fn replaced<T>(old: &str, new: &str) -> Result<T, Halt> {
@@ -143,7 +140,9 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
     if is_stuck(cause) {
         return stop(&*cause.message);
     }
-    let wait = || Err(Halt::Wait(cause.message.clone()));
+    let awaited =
+        if cause.status == "True" { "The change has not reached all Targets yet" } else { &cause.message };
+    let wait = || Err(Halt::Wait(awaited.to_owned()));
     // Without stages, the Targets ask for checks a moment after the Release has seen its edit.
     let is_over =
         cause.status == "True" && (state.is_some() || status.targets.is_none_or(|it| it.installing == 0));
@@ -273,7 +272,9 @@ mod tests {
             ("Complete hold=AwaitingCheck open=us", "smoke", "Ok(\"us"),
             ("Complete hold=AwaitingCheck open=eu open=us", "smoke", "choose one"),
             ("AwaitingCheck open=all unstaged", "smoke", "Ok(\"all"),
-            ("Complete result=Passed installing unstaged", "smoke", "Wait"),
+            ("Complete result=Passed installing unstaged", "smoke", "has not reached all Targets"),
+            ("NotAccepted unstaged", "smoke", "Stopped"),
+            ("RemovalUnconfirmed unstaged", "smoke", "Wait"),
             ("Complete result=Passed unstaged", "smoke", "NotNeeded"),
         ] {
             let mut parts = wanted.split(' ').map(str::to_owned);
