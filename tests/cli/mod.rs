@@ -1,5 +1,6 @@
 //! The program as users start it.
 
+mod answers;
 mod browser;
 mod chat;
 mod connections;
@@ -19,6 +20,7 @@ mod package_controller;
 mod package_git;
 mod package_sync;
 mod review;
+mod scene;
 mod severities;
 mod sites;
 mod team;

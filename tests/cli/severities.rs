@@ -1,105 +1,17 @@
 //! What `status`, the page and the alert rules make of a fleet that really breaks, in `dev`.
 
-use std::fs;
-use std::process::Command;
-
 use serde_json::{Value, json};
-use solar_api::names::SIMULATE_LABEL;
 use solar_explain::triage::Severity;
-use tempfile::TempDir;
-use test_bed::{free_port, tool, wait_until};
+use test_bed::tool;
 
-use super::ui::{address, request};
-use super::{Dev, program, text};
+use super::scene::{Scene, live, namespace, release, target, until};
 
-/// A running `dev`, in which each case has a namespace.
-struct Scene {
-    dev: Dev,
-    folder: TempDir,
-    metrics: String,
-}
-
-fn object(kind: &str, namespace: &str, name: &str, spec: Value) -> Value {
-    let metadata = json!({ "name": name, "namespace": namespace });
-    json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec })
-}
-
-fn target(namespace: &str, name: &str, mut labels: Value) -> Value {
-    let registry = json!({ "name": "charts", "namespace": "platform" });
-    let mut target = object("Target", namespace, name, json!({ "renderRegistryRef": registry }));
-    labels[SIMULATE_LABEL] = "running".into();
-    target["metadata"]["labels"] = labels;
-    target
-}
-
-fn release(namespace: &str, name: &str, mut spec: Value) -> Value {
-    spec["uniqueName"] = name.into();
-    if spec["componentVersionRef"].is_null() {
-        spec["componentVersionRef"] = json!({ "name": "web-1" });
-    }
-    object("Release", namespace, name, spec)
-}
-
-/// Returns a namespace that may use the Registry of `dev`, with a ComponentVersion and the Target `edge`.
-fn namespace(name: &str) -> Vec<Value> {
-    let kind = |kind| json!({ "group": solar_api::GROUP, "kind": kind, "namespace": name });
-    let to = json!([{ "group": solar_api::GROUP, "kind": "Registry" }]);
-    let version = json!({
-        "componentRef": { "name": "web" }, "tag": "1", "entrypoint": { "type": "helm", "resourceName": "chart" },
-        "resources": { "chart": { "repository": "r.example/web", "tag": "1.0.0" } },
-    });
-    vec![
-        json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } }),
-        object(
-            "ReferenceGrant",
-            "platform",
-            name,
-            json!({ "from": [kind("Target"), kind("RenderArtifact")], "to": to }),
-        ),
-        object(
-            "Component",
-            name,
-            "web",
-            json!({ "scheme": "oci", "registry": "r.example", "repository": "web" }),
-        ),
-        object("ComponentVersion", name, "web-1", version),
-        target(name, "edge", json!({ "env": "live" })),
-    ]
-}
-
-fn live() -> Value {
-    json!({ "matchLabels": { "env": "live" } })
-}
+/// With this delay, a removal is about to happen for the whole test.
+const FLAGS: &[&str] = &["--removal-delay", "1h"];
 
 impl Scene {
-    fn start() -> Option<Self> {
-        tool("kubectl")?;
-        let (folder, metrics) = (tempfile::tempdir().unwrap(), format!("127.0.0.1:{}", free_port()));
-        let flags = ["--removal-delay", "1h", "--metrics-per-release", "--metrics-bind-address", &metrics];
-        Some(Self { dev: Dev::start(folder.path(), &flags), folder, metrics })
-    }
-
-    fn succeeds(&self, program: &str, line: &str) {
-        let (mut command, folder) = (Command::new(tool(program).unwrap()), self.folder.path());
-        command.env("KUBECONFIG", folder.join("kubeconfig")).env("HOME", folder).current_dir(folder);
-        let ran = command.args(shlex::split(line).unwrap()).output().unwrap();
-        assert!(ran.status.success(), "{line}: {}{}", text(&ran.stdout), text(&ran.stderr));
-    }
-
-    fn write(&self, name: &str, content: &Value) {
-        fs::write(self.folder.path().join(name), content.to_string()).unwrap();
-    }
-
-    fn apply(&self, objects: &[Value]) {
-        self.write("objects.json", &json!({ "apiVersion": "v1", "kind": "List", "items": objects }));
-        self.succeeds("kubectl", "apply --validate=false -f objects.json");
-    }
-
     fn status(&self, flags: &[&str]) -> String {
-        let kubeconfig = self.folder.path().join("kubeconfig");
-        text(
-            &program().arg("status").args(flags).arg("--kubeconfig").arg(kubeconfig).output().unwrap().stdout,
-        )
+        self.run(&format!("status {}", flags.join(" "))).1
     }
 
     /// Waits until `edge` runs its Releases in `namespace`, and no rollout is open.
@@ -126,35 +38,6 @@ impl Scene {
         };
         until(&format!("{namespace} has {expected:?}"), || self.status(&["-n", namespace]), has_them)
     }
-
-    /// Asserts which alerts fire if `metrics` stay as they are for 40 minutes. Only critical alerts and those for a Release count.
-    fn assert_alerts(&self, metrics: &str, expected: &[String]) {
-        let rules: Value =
-            serde_saphyr::from_str(include_str!("../../deploy/monitoring/prometheus-rule.yaml")).unwrap();
-        self.write("rules.json", &rules["spec"]);
-        let samples =
-            metrics.lines().filter(|it| it.starts_with("solar_")).filter_map(|it| it.rsplit_once(' '));
-        let series: Vec<_> = samples
-            .map(|(series, value)| json!({ "series": series, "values": format!("{value}x40") }))
-            .collect();
-        let expected: Vec<_> = expected.iter().map(|it| json!({ "labels": it, "value": 1 })).collect();
-        let firing = r#"sum without (alertstate) (ALERTS{alertstate="firing", release!=""} or ALERTS{alertstate="firing", severity="critical"})"#;
-        let check = json!({ "expr": firing, "eval_time": "40m", "exp_samples": expected });
-        let test = json!({ "interval": "1m", "input_series": series, "promql_expr_test": [check] });
-        self.write("test.json", &json!({ "rule_files": ["rules.json"], "tests": [test] }));
-        self.succeeds("promtool", "test rules test.json");
-    }
-}
-
-/// Returns the first text that `is_right`.
-fn until(what: &str, read: impl Fn() -> String, is_right: impl Fn(&str) -> bool) -> String {
-    let mut last = String::new();
-    let waited = wait_until(what, || {
-        last = read();
-        is_right(&last)
-    });
-    assert!(waited.is_ok(), "{what}: {last}");
-    last
 }
 
 fn has_in_order(text: &str, parts: &[String]) -> bool {
@@ -191,7 +74,7 @@ fn alert(severity: Severity) -> (&'static str, &'static str) {
 
 #[test]
 fn each_pair_of_severities_shows_in_status_on_the_page_and_in_the_alerts() {
-    let Some(scene) = tool("promtool").and_then(|_| Scene::start()) else { return };
+    let Some(scene) = tool("promtool").and_then(|_| Scene::start(FLAGS)) else { return };
     let pairs = Severity::ALL.into_iter().flat_map(|worse| Severity::ALL.map(|other| [worse, other]));
     let pairs: Vec<_> = pairs
         .filter(|[worse, other]| worse < other)
@@ -208,7 +91,6 @@ fn each_pair_of_severities_shows_in_status_on_the_page_and_in_the_alerts() {
     }
     scene.apply(&releases(true));
 
-    let page = scene.dev.printed.iter().find_map(|line| address(line)).unwrap();
     let (mut series, mut alerts) = (Vec::new(), Vec::new());
     for (name, pair) in &pairs {
         let own = |severity: Severity| format!("{name}/{}", severity.as_str());
@@ -218,7 +100,7 @@ fn each_pair_of_severities_shows_in_status_on_the_page_and_in_the_alerts() {
         assert!(has_in_order(&printed, parts.as_flattened()), "{printed}");
 
         let parts = pair.map(|it| [format!("<h2>{}</h2>", it.heading()), own(it)]);
-        let read = || request(page, &format!("GET /?namespace={name}"), page);
+        let read = || scene.page(&format!("/?namespace={name}"));
         let has_them = |page: &str| {
             page.split_once("<h2>Rollouts</h2>")
                 .is_some_and(|(findings, _)| has_in_order(findings, parts.as_flattened()))
@@ -232,15 +114,16 @@ fn each_pair_of_severities_shows_in_status_on_the_page_and_in_the_alerts() {
             alerts.push(format!(r#"{{alertname="{alert}",severity="{urgency}",{labels}}}"#));
         }
     }
-    let read = || request(&scene.metrics, "GET /metrics", &scene.metrics);
+    let read = || scene.metrics();
     let metrics =
         until("the metrics have all findings", read, |text| series.iter().all(|it| text.contains(it)));
-    scene.assert_alerts(&metrics, &alerts);
+    let firing = r#"sum without (alertstate) (ALERTS{alertstate="firing", release!=""} or ALERTS{alertstate="firing", severity="critical"})"#;
+    scene.alerts(&metrics, firing, &alerts).unwrap();
 }
 
 #[test]
 fn a_target_with_a_misspelt_label_has_a_warning_until_its_remedy_is_pasted() {
-    let Some(scene) = Scene::start() else { return };
+    let Some(scene) = Scene::start(FLAGS) else { return };
     let web = release("typo", "web", json!({ "targetSelector": live() }));
     scene.apply(&[namespace("typo"), vec![web, target("typo", "new", json!({ "evn": "live" }))]].concat());
     let printed = scene.until_found(
@@ -259,7 +142,7 @@ fn a_target_with_a_misspelt_label_has_a_warning_until_its_remedy_is_pasted() {
 
 #[test]
 fn one_cause_has_one_finding() {
-    let Some(scene) = Scene::start() else { return };
+    let Some(scene) = Scene::start(FLAGS) else { return };
     let web = |namespace, is_changed: bool| {
         let stages = json!([{ "name": "canary", "targetSelector": { "matchLabels": { "ring": "canary" } }, "minTargets": 1 }]);
         let spec = json!({ "targetSelector": live(), "rollout": { "stages": stages }, "values": { "changed": is_changed } });
