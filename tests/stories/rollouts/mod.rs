@@ -3,8 +3,10 @@
 mod applications;
 mod environments;
 mod evidence;
+mod offline;
 mod plan;
 mod predictions;
 mod recovery;
+mod totals;
 mod values;
 mod versions;
