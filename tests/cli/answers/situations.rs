@@ -1,7 +1,8 @@
 //! How each situation comes about, and what all views must say about it.
 
-use jiff::{Timestamp, ToSpan as _};
+use jiff::ToSpan as _;
 use serde_json::{Value, json};
+use solar_controller::adapters::clock::Clock;
 use solar_core::delivery::reasons::{DeliverableReason, RolloutReason};
 
 use super::place::{CANARY, Kind, PROD, Place, stages};
@@ -148,7 +149,7 @@ pub fn of_rollout(reason: RolloutReason) -> Situation {
         RolloutReason::OutsideWindow => staged(
             "window",
             |it| {
-                let day = (Timestamp::now() + 72.hours()).strftime("%a").to_string();
+                let day = (Clock::machine().wall() + 72.hours()).strftime("%a").to_string();
                 it.change(in_prod(json!({ "window": { "days": [day] } })));
             },
             Answer { reason: "OutsideWindow", ..UNDER_WAY },
@@ -197,7 +198,7 @@ pub fn of_hold(reason: DeliverableReason) -> Situation {
                 "removal",
                 Kind::Staged,
                 |it| {
-                    it.edit("web", json!({ "maxUninstalls": 0, "targetSelector": { "matchLabels": { "ring": "canary" } } }))
+                    it.edit("web", json!({ "maxUninstalls": 0, "targetSelector": { "matchLabels": { "ring": "canary" } } }));
                 },
                 Answer {
                     reason: "RemovalUnconfirmed",
