@@ -24,6 +24,8 @@ use crate::{NO_PREFIX, Package, check, ignore, sops, values};
 const SCHEME: &str = "file://";
 /// The fields of `spec.chart` that only a folder has.
 const OF_FOLDERS: [&str; 3] = ["variants", "variableSyntax", "ignoreFiles"];
+/// Any Release may have this field, because a file of defaults sets it for all. It only changes a chart of manifests.
+const RESTART_ON_CONFIG: &str = "restartOnConfig";
 
 fn is_release(object: &Value) -> bool {
     object["kind"] == "Release" && check::is_own_kind(object)
@@ -33,11 +35,27 @@ fn names_folder(spec: &Value) -> bool {
     spec["chart"]["url"].as_str().is_some_and(|url| url.starts_with("file:"))
 }
 
+/// Returns whether `object` is a Release with a field that the API server refuses.
 pub(crate) fn needs_build(object: &Value) -> bool {
+    names_files(object) || is_release(object) && object["spec"].get(RESTART_ON_CONFIG).is_some()
+}
+
+fn names_files(object: &Value) -> bool {
     let spec = &object["spec"];
     let has_files = layers(spec).any(|layer| layer.get(values::FILES).is_some());
     is_release(object)
         && (names_folder(spec) || has_files || OF_FOLDERS.iter().any(|it| spec["chart"].get(it).is_some()))
+}
+
+/// Removes `spec.restartOnConfig` from a Release, and returns its value.
+fn take_restart_on_config(object: &mut Value) -> Result<bool, String> {
+    let is_release = is_release(object);
+    let spec = object.get_mut("spec").and_then(Value::as_object_mut).filter(|_| is_release);
+    match spec.and_then(|it| it.remove(RESTART_ON_CONFIG)) {
+        None | Some(Value::Null) => Ok(false),
+        Some(Value::Bool(is_set)) => Ok(is_set),
+        Some(_) => Err(format!("spec.{RESTART_ON_CONFIG} must be true or false, without quotes")),
+    }
 }
 
 /// The file in which an object is written.
@@ -69,12 +87,13 @@ impl Request {
         let mut request = Self {
             file: file.name.clone(),
             recorded_file: is_recorded.then(|| context.root.show(&file.real)),
-            is_built: needs_build(&object),
+            is_built: names_files(&object),
             object,
             folder: None,
             recipe: None,
             errors: Vec::new(),
         };
+        request.errors.extend(take_restart_on_config(&mut request.object).err());
         if !request.is_built {
             return request;
         }
@@ -91,7 +110,7 @@ impl Request {
             request.object["metadata"]["namespace"] = namespace.into();
         }
         if let Some(spec) = request.object["spec"].as_object_mut() {
-            request.errors = values::inline(context, &file.folder, spec);
+            request.errors.extend(values::inline(context, &file.folder, spec));
         }
         if let Err(why) = request.read_chart(context, &file.folder) {
             request.errors.push(why);
