@@ -55,8 +55,7 @@ pub fn name_and_fields(kind: &str, object: &Value, namespace: &str) -> Result<Ob
     if !name.is_possible() {
         return Err(format!("no {kind} can be named `{name}`"));
     }
-    if let Some(field) = SCHEMAS.get(kind).and_then(|it| unknown(&object["spec"], &it["properties"]["spec"]))
-    {
+    if let Some(field) = unknown_in_spec(kind, &object["spec"]) {
         return Err(format!("{kind} {name}: the field spec{field} is unknown"));
     }
     if let Some(sentence) = solar_api::malformed_text(kind, &object["spec"]) {
@@ -68,6 +67,11 @@ pub fn name_and_fields(kind: &str, object: &Value, namespace: &str) -> Result<Ob
         ));
     }
     Ok(name)
+}
+
+/// Returns the path of a field in `spec` that the CRD of `kind` lacks, such as `.helm.kep`.
+pub(crate) fn unknown_in_spec(kind: &str, spec: &Value) -> Option<String> {
+    unknown(spec, &SCHEMAS.get(kind)?["properties"]["spec"])
 }
 
 /// Returns whether the `spec` of a ComponentVersion names no component, which the API server refuses.

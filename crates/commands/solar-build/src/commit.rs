@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
 use crate::programs::Programs;
-use crate::{Sources, root};
+use crate::{Sources, defaults, root};
 
 /// The files of a commit, in a folder that is removed when this is dropped.
 #[derive(Debug)]
@@ -90,7 +90,7 @@ impl Commit {
         let is_deleted =
             |path: &Path| path.strip_prefix(&self.copy).is_ok_and(|it| !self.checkout.join(it).exists());
         all.into_iter()
-            .filter(|it| is_deleted(&it.path) && it.content().has_own_kinds)
+            .filter(|it| is_deleted(&it.path) && it.content().has_own_kinds && !defaults::is_in(it))
             .map(|it| it.path)
             .collect()
     }

@@ -9,6 +9,7 @@ mod built;
 pub mod check;
 mod commit;
 mod context;
+pub mod defaults;
 mod fleet;
 mod folder;
 mod git;
@@ -43,13 +44,14 @@ use tokio_util::sync::CancellationToken;
 pub use self::built::{Chart, Object};
 pub use self::commit::Commit;
 use self::context::Context;
+use self::defaults::Finder;
 use self::folder::Recipe;
 use self::git::WorkTree;
 pub use self::helm::{Access, PlainHttp};
 pub use self::kustomize::without_quotes;
 use self::parallel::lock;
 use self::programs::Programs;
-use self::release::Request;
+use self::release::{Origin, Request};
 use self::root::Root;
 pub use self::sources::{Sources, overlooked};
 
@@ -83,9 +85,11 @@ pub struct BuildResult {
     pub objects: Result<Vec<Object>, Vec<String>>,
     /// What may be a mistake.
     pub warnings: Vec<String>,
+    /// A sentence for each Release that a freeze does not stop.
+    pub unfrozen: Vec<String>,
     /// The root, if it could be opened.
     pub root: Option<PathBuf>,
-    /// The manifests, values files and folders that were read, without links.
+    /// The manifests, defaults, values files and folders that were read, without links.
     pub read: BTreeSet<PathBuf>,
 }
 
@@ -101,6 +105,7 @@ pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) 
     let failed = |why| BuildResult {
         objects: Err(vec![why]),
         warnings: Vec::new(),
+        unfrozen: Vec::new(),
         root: None,
         read: BTreeSet::new(),
     };
@@ -121,11 +126,15 @@ pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) 
         used: Mutex::default(),
         warnings: Mutex::default(),
     };
-    let objects = build_all(&context, sources, options, checkout.as_ref());
+    let top = options.commit.map(Commit::top).or(checkout.as_ref().map(|it| &*it.top));
+    let mut finder = Finder::new(&context.root, top);
+    let objects = build_all(&context, &mut finder, sources, options, checkout.as_ref());
+    let defaults::Outcome { used, unfrozen, .. } = finder.outcome;
     let warnings = lock(&context.warnings).iter().cloned().collect();
     let mut read = &*lock(&context.used) | &*lock(&context.values_files);
     read.extend(sources.files.iter().filter_map(|it| it.path.canonicalize().ok()));
-    BuildResult { objects, warnings, root: Some(context.root.path().to_owned()), read }
+    read.extend(used);
+    BuildResult { objects, warnings, unfrozen, root: Some(context.root.path().to_owned()), read }
 }
 
 fn open_root(
@@ -155,31 +164,36 @@ fn open_root(
 
 fn build_all(
     context: &Context<'_>,
+    finder: &mut Finder<'_>,
     sources: &Sources,
     options: &Options<'_>,
     checkout: Option<&WorkTree>,
 ) -> Result<Vec<Object>, Vec<String>> {
     let mut errors = Vec::new();
     let mut files = selection::candidates(context, sources, options.output, &mut errors);
+    finder.take_from(&mut files);
+    let mut read = |origin: &Origin, object: Value| {
+        finder.merge(origin, object).map(|it| Request::read(context, origin, it, options.namespace))
+    };
     let fleets = fleet::find(context, &files);
     files.retain(|file| !fleets.iter().any(|fleet| fleet.reads(file)));
     let mut requests: Vec<Vec<Request>> = Vec::new();
     for file in &files {
         let is_unlisted = fleets.iter().any(|fleet| fleet.surrounds(file));
         let (origin, documents) = (file.origin(), file.source.content().objects.iter().flatten());
-        let read = |object: &Value| Request::read(context, &origin, object.clone(), options.namespace);
-        requests.push(documents.filter(|_| !is_unlisted).map(read).collect());
+        requests
+            .push(documents.filter(|_| !is_unlisted).filter_map(|it| read(&origin, it.clone())).collect());
     }
     let mut listed = Vec::new();
     for fleet in &fleets {
         match fleet.objects(context) {
-            Ok(objects) => listed.extend(
-                objects
-                    .into_iter()
-                    .map(|(origin, it)| Request::read(context, &origin, it, options.namespace)),
-            ),
+            Ok(objects) => listed.extend(objects.into_iter().filter_map(|(origin, it)| read(&origin, it))),
             Err(found) => errors.extend(found),
         }
+    }
+    // Without their defaults, the Releases would only add misleading errors.
+    if !finder.outcome.errors.is_empty() {
+        return Err(finder.outcome.errors.iter().cloned().chain(errors).collect());
     }
 
     let recipes: BTreeSet<&Recipe> =

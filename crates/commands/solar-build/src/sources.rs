@@ -7,7 +7,7 @@ use std::{fs, io};
 use serde_json::Value;
 
 use crate::built::Object;
-use crate::release;
+use crate::{defaults, release};
 
 pub(crate) const NO_OBJECT: &str = "the files contain no object; -R also reads the folders within a folder";
 pub(crate) const MISSPELT: &str = "is left out: write its extension in lower case if it is a manifest";
@@ -103,9 +103,10 @@ impl Sources {
         &self.start
     }
 
-    /// Returns whether a Release has one of the fields that only [`build`](crate::build) understands.
+    /// Returns whether a Release has one of the fields that only [`build`](crate::build) understands, or has defaults.
     pub fn need_build(&self) -> bool {
         self.files.iter().flat_map(|file| file.content().objects.iter().flatten()).any(release::needs_build)
+            || defaults::may_apply(&self.files)
     }
 
     /// Returns the objects as they are written, or the first error.
@@ -117,7 +118,7 @@ impl Sources {
     /// Like [`Self::objects`], for files that may have none.
     pub fn all_objects(&self) -> Result<Vec<Object>, String> {
         let mut all = Vec::new();
-        for file in &self.files {
+        for file in self.files.iter().filter(|it| !defaults::is_in(it)) {
             let objects = file.content().objects.as_ref().map_err(|why| format!("{}: {why}", file.name()))?;
             all.extend(objects.iter().map(|value| Object {
                 file: file.name(),

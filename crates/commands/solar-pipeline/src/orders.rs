@@ -33,6 +33,12 @@ pub(crate) fn is_paused(orders: &Orders) -> bool {
     orders.get("paused") == Some(&Value::Bool(true))
 }
 
+/// Returns whether a command has paused the stored `release`, to which git has `last` given these orders.
+pub(crate) fn is_paused_by_command(release: &Value, last: &Orders) -> bool {
+    let is_marked = release["metadata"]["annotations"][solar_rollout::PAUSED_ANNOTATION].is_string();
+    is_paused(&of(release)) && (is_marked || !is_paused(last))
+}
+
 /// Returns the orders after git has gone from `last` to `wanted`. What a command has `stored` stays, unless git changes that field.
 pub(crate) fn merge(last: &Orders, wanted: &Orders, stored: &Orders) -> Orders {
     let merged = |field: &str| {

@@ -87,7 +87,8 @@ pub async fn prepare_built(
     namespace: &str,
 ) -> Result<Prepared, Vec<String>> {
     let (mut objects, root) = (outcome.objects?, outcome.root.unwrap_or_default());
-    let mut warnings: Vec<_> = outcome.warnings.iter().map(|it| escape::line(it)).collect();
+    let mut warnings: Vec<_> =
+        outcome.warnings.iter().chain(&outcome.unfrozen).map(|it| escape::line(it)).collect();
 
     let with_chart = objects.iter().filter(|it| it.chart.is_some());
     let stored = stored(client, with_chart.map(|it| name_of(it, namespace).namespace.to_string()).collect())

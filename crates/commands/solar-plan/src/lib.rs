@@ -9,6 +9,7 @@
 mod apply;
 mod builder;
 mod changes;
+mod defaults;
 mod displaced;
 mod folders;
 mod manifests;
@@ -115,6 +116,7 @@ pub async fn against_cluster(
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
     rollouts::describe(world.cache(), &before, &after, &mut report);
+    defaults::describe(&before, &after, &mut report);
     report.doubts.extend(manifests.iter().filter_map(|manifest| world.doubt(manifest)));
     if let Some(rendering) = &request.rendering {
         let access = render::Access { built, trusted, plain: world.plain_hosts() };

@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::{Api, Patch, PatchParams, PostParams};
 use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
-use solar_api::names::ROLLOUT_REQUEST_ANNOTATION;
+use solar_api::names::{APPLIED_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
 use solar_api::{Release, RolloutStatus, StageApproval};
 use solar_cluster::json_patch;
 use solar_core::rollout::{self, Action, Request};
@@ -16,6 +16,9 @@ use super::Subject;
 use super::undo::revert;
 use crate::commits::Commits;
 use crate::diff::Difference;
+
+/// Marks a Release that both git and a command have paused. `apply` then keeps the pause when git lifts its own.
+pub const PAUSED_ANNOTATION: &str = "solar.opendefense.cloud/paused-by-command";
 
 /// What a person wants.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -136,10 +139,7 @@ impl Subject<'_> {
         }
         let mut edit = match order {
             Order::Approve { stage } => self.approve(stage.as_deref(), time).await,
-            Order::Pause => Ok(Edit::new(
-                [("/spec/rollout/paused", true.into())],
-                format!("The rollout of Release {name} is paused."),
-            )),
+            Order::Pause => Ok(self.pause()),
             Order::Resume => Ok(self.resume().await),
             Order::Skip { targets } => self.skip(targets, time).await,
             Order::Undo { to, now } => self.undo(to.as_deref(), *now).await,
@@ -196,6 +196,17 @@ impl Subject<'_> {
             Some(_) => ("/metadata/annotations/solar.opendefense.cloud~1rollout-request", request.into()),
             None => ("/metadata/annotations", json!({ ROLLOUT_REQUEST_ANNOTATION: request })),
         }
+    }
+
+    fn pause(&self) -> Edit {
+        // During a freeze, the field alone would leave no trace of this command.
+        let needs_mark = self.release.spec.rollout.as_ref().is_some_and(|it| it.paused)
+            && self.release.annotations().contains_key(APPLIED_ANNOTATION);
+        let mark = ("/metadata/annotations/solar.opendefense.cloud~1paused-by-command", "true".into());
+        Edit::new(
+            [("/spec/rollout/paused", true.into())].into_iter().chain(needs_mark.then_some(mark)),
+            format!("The rollout of Release {} is paused.", self.name),
+        )
     }
 
     async fn resume(&self) -> Edit {

@@ -83,6 +83,12 @@ pub fn written_objects(text: &str) -> Result<Vec<Value>, String> {
     read(text, Joined::Refused).map(flattened).map_err(sentence)
 }
 
+/// Like [`written_objects`], but refuses any key that a map has twice with different values.
+pub fn strict_objects(text: &str) -> Result<Vec<Value>, String> {
+    filters::check(text.as_bytes())?;
+    read(text, Joined::RefusedAnywhere).map(flattened).map_err(sentence)
+}
+
 /// Refuses a forgotten `---` in a file that another program reads. All other faults are left to that program.
 pub fn check_separators(text: &str) -> Result<(), String> {
     let may_repeat =

@@ -20,6 +20,8 @@ pub(super) enum Joined {
     #[default]
     LastWins,
     Refused,
+    /// Any other key that a map has twice is refused, too.
+    RefusedAnywhere,
 }
 
 /// Returns the documents that are not empty. An error never quotes the text, which may be a Secret.
@@ -77,15 +79,13 @@ impl Reader {
                 let name = text_of_key(self.value(key, depth)?);
                 let name = name.ok_or_else(|| error(key, "a key must be text: put it in quotes"))?;
                 let value = self.value(value, depth)?;
-                let identifies =
-                    self.joined == Joined::Refused && depth == 1 && ["kind", "metadata"].contains(&&*name);
-                if identifies
+                let identifies = depth == 1 && ["kind", "metadata"].contains(&&*name);
+                if (self.joined == Joined::RefusedAnywhere || self.joined == Joined::Refused && identifies)
                     && identity.insert(name.clone(), value.clone()).is_some_and(|first| first != value)
                 {
-                    return Err(error(
-                        key,
-                        &format!("`{name}` is set twice: put a line `---` between two objects"),
-                    ));
+                    let remedy =
+                        if identifies { "put a line `---` between two objects" } else { "join the two" };
+                    return Err(error(key, &format!("`{name}` is set twice: {remedy}")));
                 }
                 fields.insert(name, value);
                 continue;

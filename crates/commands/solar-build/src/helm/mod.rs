@@ -190,15 +190,16 @@ fn placeholders(entries: &[Entry], archive: Option<&Archive>) -> Vec<String> {
     entries.iter().filter_map(fault).collect()
 }
 
-/// Returns whether a file of a chart has a Release that `build` reads.
+/// Returns whether a file of a chart has a Release that `build` reads, or its defaults.
 fn has_release(entry: &Entry) -> bool {
     let is_candidate = sources::is_manifest(&entry.name) && !entry.name.starts_with("templates");
     let text = is_candidate
         .then(|| solar_input::text(&entry.real).ok())
         .flatten()
         .filter(|it| it.contains(solar_api::GROUP));
-    text.and_then(|it| solar_input::objects(&it).ok())
-        .is_some_and(|objects| objects.iter().any(release::needs_build))
+    text.and_then(|it| solar_input::objects(&it).ok()).is_some_and(|objects| {
+        objects.iter().any(|it| release::needs_build(it) || crate::defaults::has_kind(it))
+    })
 }
 
 /// Returns the archive of a dependency of the last chart in `trail`, or `None` if its `entries` have it.

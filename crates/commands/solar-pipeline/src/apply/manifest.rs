@@ -10,14 +10,16 @@ use solar_api::names::{
     SOURCE_CONTENT_ANNOTATION, SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION,
     SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
 };
-use solar_build::Object;
+use solar_build::{Object, defaults};
+use solar_rollout::PAUSED_ANNOTATION;
 
 use super::api::{Discovery, Resource};
 use crate::fields;
 use crate::record::Key;
 
 /// The annotations that say where in the checkout a Release comes from.
-pub(super) const LOCATION: [&str; 2] = [SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION];
+pub(super) const LOCATION: [&str; 3] =
+    [SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION, defaults::ANNOTATION];
 /// The annotations that differ with each commit.
 pub(super) const COMMIT: [&str; 3] =
     [SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION];
@@ -26,8 +28,10 @@ pub(super) const MARKS_OF_KUBECTL: [[&str; 3]; 2] = [
     ["metadata", "annotations", LAST_APPLIED_ANNOTATION],
     ["metadata", "labels", "applyset.kubernetes.io/part-of"],
 ];
-const OWN_MARKS: [[&str; 3]; 2] =
-    [["metadata", "annotations", APPLIED_ANNOTATION], ["metadata", "labels", SET_LABEL]];
+/// See [`PAUSED_ANNOTATION`].
+pub(super) const PAUSE_MARK: [&str; 3] = ["metadata", "annotations", PAUSED_ANNOTATION];
+const OWN_MARKS: [[&str; 3]; 3] =
+    [["metadata", "annotations", APPLIED_ANNOTATION], ["metadata", "labels", SET_LABEL], PAUSE_MARK];
 /// The metadata that the output of `kubectl get` has, and that belongs to the server.
 const FROM_SERVER: [&str; 6] =
     ["creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid"];

@@ -10,6 +10,7 @@ use solar_core::naming::selector;
 use solar_core::targets::CachedTarget;
 
 use super::{Edit, union};
+use crate::orders;
 use crate::stamp::Stamp;
 
 /// The fields of a Registry that no cluster sees.
@@ -103,6 +104,10 @@ pub(super) fn of(edit: &Edit<'_>) -> Vec<Reach> {
 }
 
 fn of_release(edit: &Edit<'_>, both: Option<(&Value, &Value)>) -> Vec<Reach> {
+    if let Some((old, new)) = both.filter(|(old, new)| only_freezes_or_thaws(old, new)) {
+        let is_released = !orders::is_paused(&orders::of(new)) && may_have_open_rollout(old);
+        return vec![if is_released { Reach::Whole } else { Reach::Nothing }];
+    }
     let binds = |targets| Reach::Binds(edit.key.name.clone(), targets);
     let [old, new] = [edit.before, edit.after].map(|it| selector_in(&it?["spec"]));
     let moved = match (old, new) {
@@ -121,6 +126,24 @@ fn of_release(edit: &Edit<'_>, both: Option<(&Value, &Value)>) -> Vec<Reach> {
     };
     found.extend(moved.map(binds));
     found
+}
+
+/// Returns whether git has changed `paused` of a Release, and nothing else.
+fn only_freezes_or_thaws(old: &Value, new: &Value) -> bool {
+    let [before, after] = [old, new].map(|it| Stamp::of(it).and_then(|mut it| it.orders.remove("paused")));
+    let (old_spec, new_spec) = (&old["spec"], &new["spec"]);
+    before != after
+        && changed(old_spec, new_spec).iter().all(|it| *it == "rollout")
+        && changed(&old_spec["rollout"], &new_spec["rollout"]).iter().all(|it| *it == "paused")
+        && changed(&old["metadata"]["labels"], &new["metadata"]["labels"]).is_empty()
+}
+
+/// Returns `false` if the status of `release` is current, and its revision is complete or withdrawn.
+fn may_have_open_rollout(release: &Value) -> bool {
+    let (status, state) = (&release["status"], &release["status"]["rollout"]);
+    let is_over = state["phase"] == "Complete"
+        || items(&state["withdrawn"]).iter().any(|it| it["revision"] == state["revision"]);
+    !is_over || status["observedGeneration"] != release["metadata"]["generation"]
 }
 
 fn of_overrides(old: &[Value], new: &[Value]) -> Vec<Reach> {
@@ -235,6 +258,38 @@ mod tests {
                 .split(|it: char| !it.is_alphabetic())
                 .filter(|it| !["", "matchLabels", "ring"].contains(it));
             assert_eq!(words.collect::<Vec<_>>().join(" "), expected, "{kind} {after:?}");
+        }
+    }
+
+    #[test]
+    fn a_freeze_reaches_nothing_and_a_thaw_only_the_rollout_that_it_releases() {
+        let key = &Key::own("Release", &ObjectName::new("n", "x"));
+        // Whether git pauses, and whether the stored Release is paused.
+        let release = |[in_git, paused]: [bool; 2], priority: u8, phase: &str| {
+            let spec = json!({ "priority": priority, "rollout": { "paused": paused } });
+            let hashes = crate::stamp::hashes(key, &json!({ "spec": spec }));
+            let orders = if in_git { json!({ "paused": true }) } else { json!({}) };
+            let stamp = json!({ "set": "", "key": key, "manifest": "", "spec": hashes, "orders": orders });
+            let annotations = json!({ names::APPLIED_ANNOTATION: stamp.to_string() });
+            json!({
+                "metadata": { "namespace": "n", "name": "x", "generation": 2, "annotations": annotations },
+                "spec": spec,
+                "status": { "observedGeneration": if phase == "stale" { 1 } else { 2 }, "rollout": { "phase": phase.replace("stale", "Complete") } },
+            })
+        };
+        let (open, frozen, by_command) = ([false, false], [true, true], [false, true]);
+        for (old, new, priority, phase, expected) in [
+            (open, frozen, 0, "Staged", Reach::Nothing),
+            (by_command, frozen, 0, "Staged", Reach::Nothing),
+            (open, frozen, 1, "Complete", Reach::Whole),
+            (frozen, open, 0, "Staged", Reach::Whole),
+            (frozen, open, 0, "Complete", Reach::Nothing),
+            (frozen, open, 0, "stale", Reach::Whole),
+            (frozen, by_command, 0, "Staged", Reach::Nothing),
+        ] {
+            let (before, after) = (release(old, 0, phase), release(new, priority, phase));
+            let found = of(&Edit { key, before: Some(&before), after: Some(&after) });
+            assert_eq!(found, [expected], "{old:?} {new:?} {priority} {phase}");
         }
     }
 

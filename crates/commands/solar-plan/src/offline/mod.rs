@@ -42,7 +42,7 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     old.extend(live.earlier);
     new.extend(live.later);
     if !old.iter().chain(&new).any(|it| it.kind == "Target") {
-        return Err("the files have no Target, so it is not known what would change: pass the output of \
+        return Err("the files have no Target, so it is not known what would change: commit them, or pass the output of \
                     `kubectl get targets -A -o yaml` with --targets"
             .to_owned());
     }
@@ -72,6 +72,7 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
     super::rollouts::describe(world.cache(), &before, &after, &mut report);
+    super::defaults::describe(&before, &after, &mut report);
     report.doubts.extend(edits.with_other_chart.iter().filter_map(|it| world.doubt(it)));
     unknown::effects(&edits, [&before, &after], &new, &mut report);
     if let Some(rendering) = &request.rendering {

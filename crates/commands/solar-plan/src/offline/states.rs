@@ -37,6 +37,7 @@ fn build(
             return BuildResult {
                 objects: Err(vec![why]),
                 warnings: Vec::new(),
+                unfrozen: Vec::new(),
                 root: None,
                 read: Default::default(),
             };
@@ -75,6 +76,7 @@ impl States {
         let outcome = build(request, &paths, Place::default(), cancel);
         // Warnings that the earlier state has, too, are not about this change.
         warnings.extend(outcome.warnings.into_iter().filter(|it| !old.warnings.contains(it)));
+        warnings.extend(outcome.unfrozen);
         let new = outcome.objects?;
 
         // The change may be the correction. A state that cannot be built was never applied.
@@ -146,7 +148,7 @@ fn of_commit(
         earlier.extend(copy.exists().then_some(copy));
     }
     let place = Place { root: Some(commit.top()), commit: Some(&commit), ..Place::default() };
-    let BuildResult { objects, warnings: of_build, root, read: files } =
+    let BuildResult { objects, warnings: of_build, unfrozen, root, read: files } =
         build(request, &earlier, place, cancel);
     let shorten = |texts: Vec<String>| texts.iter().map(|it| commit.shorten(it)).collect::<Vec<_>>();
     let mut objects = objects.map_err(shorten);
@@ -166,7 +168,7 @@ fn of_commit(
         ));
     }
     Ok(Earlier {
-        outcome: BuildResult { objects, warnings: shorten(of_build), root, read: files },
+        outcome: BuildResult { objects, warnings: shorten(of_build), unfrozen, root, read: files },
         warnings,
         doubts,
     })

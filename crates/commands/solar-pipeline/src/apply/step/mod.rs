@@ -5,11 +5,12 @@ mod tests;
 
 use serde_json::{Value, json};
 use solar_api::names::{APPLIED_ANNOTATION, SET_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_CONTENT_ANNOTATION};
+use solar_build::defaults;
 use solar_core::rollout::source;
 
 use super::Flags;
 use super::difference::{Difference, PREDECESSORS, Stored};
-use super::manifest::{LOCATION, MARKS_OF_KUBECTL, Manifest};
+use super::manifest::{LOCATION, MARKS_OF_KUBECTL, Manifest, PAUSE_MARK};
 use crate::fields::{self, MANAGER, Path};
 use crate::orders::{self, Orders};
 use crate::record::{Key, Set};
@@ -103,31 +104,7 @@ pub(super) fn decide(
     let stored = Stored::new(key, object, old.as_ref());
     let is_same = old.as_ref().is_some_and(|it| it.manifest == new.manifest);
     if is_release {
-        let last =
-            old.as_ref().map_or_else(|| adopted_orders(&stored, object, &new.orders), |it| it.orders.clone());
-        let merged = if is_same && object["spec"]["rollout"].is_object() {
-            orders::of(object)
-        } else {
-            orders::merge(&last, &new.orders, &orders::of(object))
-        };
-        let loses_stages = git["spec"]["rollout"].is_null()
-            && (flags.overwrite || stored.is_from_git(&["spec".into(), "rollout".into()]));
-        if loses_stages && orders::is_paused(&merged) {
-            return Err(format!(
-                "its rollout is paused, and without spec.rollout the change would reach all Targets: keep spec.rollout, or first run \
-                 `solar-controller rollout resume {}`",
-                key.object_name()
-            ));
-        }
-        let is_stalled = object["status"]["rollout"]["phase"] == "Staged"
-            && !object["status"]["rollout"]["stallTime"].is_null();
-        if loses_stages
-            && is_stalled
-            && stamp::hashes(key, object).iter().filter(|it| it.0 != "rollout").eq(&new.spec)
-        {
-            return Err("its rollout has stalled, and without spec.rollout the failing change would reach all Targets: revert or correct that change".to_owned());
-        }
-        orders::set(&mut applied, merged);
+        keep_orders(&mut applied, (object, &stored), (old.as_ref(), &new), flags)?;
     }
     let wanted = with_defaults(key, &applied);
     let Difference { mut changed, mut removed, mut added } = stored.compare(&wanted);
@@ -160,6 +137,9 @@ pub(super) fn decide(
         overwritten.extend(names(&added));
         removed.append(&mut added);
     }
+    if fields::get(object, &PAUSE_MARK).is_some() && fields::get(&applied, &PAUSE_MARK).is_none() {
+        removed.push(PAUSE_MARK.map(str::to_owned).into());
+    }
     let needs_replacement = |path: &Path| match fields::get(object, path) {
         Some(Value::Array(_)) => fields::owners(object, path) != [MANAGER],
         stored => stored.is_some_and(Value::is_object),
@@ -176,6 +156,52 @@ pub(super) fn decide(
         overwritten,
         differing: names(&added),
     })
+}
+
+/// Gives the Release `applied` the orders of git and of the commands. Fails if it would lose the `rollout` that stops a change.
+fn keep_orders(
+    applied: &mut Value,
+    (object, stored): (&Value, &Stored<'_>),
+    (old, new): (Option<&Stamp>, &Stamp),
+    flags: &Flags,
+) -> Result<(), String> {
+    let last = old.map_or_else(|| adopted_orders(stored, object, &new.orders), |it| it.orders.clone());
+    let mut merged =
+        if old.is_some_and(|it| it.manifest == new.manifest) && object["spec"]["rollout"].is_object() {
+            orders::of(object)
+        } else {
+            orders::merge(&last, &new.orders, &orders::of(object))
+        };
+    // Only `paused: false` in git ends the pause of a command. The mark remembers it while git pauses, too.
+    if orders::is_paused_by_command(object, &last) {
+        merged.entry("paused").or_insert(true.into());
+        if orders::is_paused(&new.orders) {
+            set_field(applied, &PAUSE_MARK.map(str::to_owned), Some(&json!("true")));
+        }
+    }
+    let (key, state) = (&new.key, &object["status"]["rollout"]);
+    let loses_stages = applied["spec"]["rollout"].is_null()
+        && (flags.overwrite || stored.is_from_git(&["spec".into(), "rollout".into()]));
+    // A file of defaults that is moved or deleted takes its freeze with it.
+    let is_frozen = orders::is_paused(&orders::of(object))
+        && state["phase"] == "Staged"
+        && object["metadata"]["annotations"][defaults::ANNOTATION].is_string();
+    if loses_stages && (orders::is_paused(&merged) || is_frozen) {
+        return Err(format!(
+            "its rollout is paused, and without spec.rollout the change would reach all Targets: keep spec.rollout, or first run \
+             `solar-controller rollout resume {}`",
+            key.object_name()
+        ));
+    }
+    let is_stalled = state["phase"] == "Staged" && !state["stallTime"].is_null();
+    if loses_stages
+        && is_stalled
+        && stamp::hashes(key, object).iter().filter(|it| it.0 != "rollout").eq(&new.spec)
+    {
+        return Err("its rollout has stalled, and without spec.rollout the failing change would reach all Targets: revert or correct that change".to_owned());
+    }
+    orders::set(applied, merged);
+    Ok(())
 }
 
 /// Returns the orders that git last gave to a Release without a stamp. Where a command has written since, git counts as unchanged.

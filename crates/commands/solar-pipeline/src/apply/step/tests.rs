@@ -130,3 +130,34 @@ fn a_stalled_change_only_loses_its_stages_together_with_a_correction() {
         assert_eq!(step.is_err(), is_refused, "{status} {git}");
     }
 }
+
+#[test]
+fn a_thaw_keeps_the_pause_of_a_command() {
+    // Each word is a commit with this value of `paused`, or a command. `mark` is a pause during a pause.
+    for (events, is_paused) in [
+        ("true -", false),
+        ("pause true -", true),
+        ("pause true true -", true),
+        ("true mark -", true),
+        ("true mark resume true -", false),
+        ("pause true - resume true -", false),
+        ("pause true false", false),
+        ("true mark false true -", false),
+        ("true false pause -", true),
+    ] {
+        let mut object = stored(MANAGER, "rollout: {gate: Rendered}", "");
+        for (number, event) in events.split(' ').enumerate() {
+            if let "pause" | "resume" | "mark" = event {
+                object["spec"]["rollout"]["paused"] = (event != "resume").into();
+                if event == "mark" {
+                    object["metadata"]["annotations"][solar_rollout::PAUSED_ANNOTATION] = "true".into();
+                }
+                continue;
+            }
+            let paused = if event == "-" { String::new() } else { format!(", paused: {event}") };
+            let git = manifest(&format!("priority: {number}, rollout: {{gate: Rendered{paused}}}"));
+            object = decide(&git, Some(&object), &set("apps"), &Flags::default()).unwrap().after.unwrap();
+        }
+        assert_eq!(object["spec"]["rollout"]["paused"], is_paused, "{events}");
+    }
+}

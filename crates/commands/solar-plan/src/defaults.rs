@@ -1,0 +1,56 @@
+//! What a change of the defaults means for the Releases, although it may change no workload.
+
+use kube::ResourceExt as _;
+use solar_api::{FirstInstall, Release, ReleaseSpec};
+use solar_build::defaults::ANNOTATION;
+use solar_explain::escape;
+
+use super::FailOn;
+use super::report::Report;
+use super::world::Installations;
+
+/// Adds the lost protections and the effects of a freeze to a `report` that has its groups.
+pub(super) fn describe(before: &Installations, after: &Installations, report: &mut Report) {
+    for (name, new) in &after.releases {
+        let old = before.releases.get(name);
+        let loss = old.and_then(|old| old.annotations().get(ANNOTATION).zip(lost(&old.spec, &new.spec)));
+        if let Some((file, what)) = loss {
+            report.likely.push(FailOn::Bypass);
+            report.warnings.push(escape::line(&format!(
+                "Release {name} loses {what}. Its defaults came from {file}: check that it still lies below that file, and does \
+                 not opt out by mistake"
+            )));
+        }
+        let text = name.to_string();
+        let is_changed = || report.groups.keys().any(|it| it.release == text);
+        let is_staged = || report.groups.keys().any(|it| it.release == text && it.stage.is_some());
+        let begins_at_once = old.is_none_or(|it| it.spec.rollout.is_none())
+            && new.spec.rollout.as_ref().is_some_and(|it| it.first_install != Some(FirstInstall::Staged));
+        if is_paused(new) && begins_at_once && is_changed() {
+            report.warnings.push(format!(
+                "the pause of Release {name} does not stop its first revision: set rollout.firstInstall to Staged"
+            ));
+        } else if is_paused(new) && is_staged() {
+            report.notes.push(format!("Release {name} is paused, so its change waits"));
+        } else if before.is_assumed && !is_paused(new) && old.is_some_and(|it| is_paused(it)) {
+            report
+                .notes
+                .push(format!("Release {name} is no longer paused in git, so its waiting changes roll out"));
+        }
+    }
+}
+
+fn is_paused(release: &Release) -> bool {
+    release.spec.rollout.as_ref().is_some_and(|it| it.paused)
+}
+
+/// Returns the protections that `old` has and `new` lacks.
+fn lost(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<&'static str> {
+    let has_stages = |spec: &ReleaseSpec| spec.rollout.as_ref().is_some_and(|it| !it.stages.is_empty());
+    match (has_stages(old) && !has_stages(new), old.defaults.is_some() && new.defaults.is_none()) {
+        (true, true) => Some("its stages and `Safe`"),
+        (true, false) => Some("its stages"),
+        (false, true) => Some("`Safe`"),
+        (false, false) => None,
+    }
+}
