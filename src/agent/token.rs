@@ -42,8 +42,7 @@ pub struct Token {
 
 impl Token {
     fn parse(text: &str) -> Option<Self> {
-        let claims = URL_SAFE_NO_PAD.decode(text.split('.').nth(1)?).ok()?;
-        let claims: Value = serde_json::from_slice(&claims).ok()?;
+        let claims = claims(text)?;
         let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();
         let (namespace, account) =
             (&claims["kubernetes.io"]["namespace"], &claims["kubernetes.io"]["serviceaccount"]);
@@ -57,8 +56,7 @@ impl Token {
 
     /// Returns the token in a kubeconfig of `agent-account`, or `None` for other credentials.
     pub fn of_kubeconfig(kubeconfig: &str) -> Option<Self> {
-        let kubeconfig: Value = serde_saphyr::from_str(kubeconfig).ok()?;
-        Self::parse(kubeconfig["users"][0]["user"]["token"].as_str()?)
+        Self::parse(&token_in(kubeconfig)?)
     }
 
     /// Asks the API server for a new token of `account`.
@@ -78,9 +76,19 @@ impl Token {
     }
 }
 
-/// Returns the kubeconfig in the agent's Secret.
-pub fn kubeconfig_in(secret: &Secret) -> Option<&str> {
-    str::from_utf8(&secret.data.as_ref()?.get(KUBECONFIG_KEY)?.0).ok()
+fn token_in(kubeconfig: &str) -> Option<String> {
+    let kubeconfig: Value = serde_saphyr::from_str(kubeconfig).ok()?;
+    kubeconfig["users"][0]["user"]["token"].as_str().map(str::to_owned)
+}
+
+fn claims(token: &str) -> Option<Value> {
+    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(token.split('.').nth(1)?).ok()?).ok()
+}
+
+/// Returns whether `kubeconfig` has the token of a Secret, which never expires.
+pub fn is_permanent_in(kubeconfig: &str) -> bool {
+    let claims = token_in(kubeconfig).and_then(|it| claims(&it));
+    claims.is_some_and(|it| it["kubernetes.io/serviceaccount/secret.name"].is_string())
 }
 
 /// Returns the agent's Secret.

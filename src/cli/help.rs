@@ -142,7 +142,7 @@ const EXAMPLES: &[&str] = &[
     "package function set-namespace < resource-list.yaml",
     "package pull fleet/web-v1 web",
     "package push web fleet/web-v1 --wait",
-    "connect fleet/edge-1 --cluster-context edge-1 --agent-image IMAGE",
+    "connect fleet/edge-1 --cluster-context edge-1 --label ring=canary --output fleet/targets",
     "convert --context test --context prod --repository https://git.example.com/platform=. --output fleet/",
     "bootstrap fleet/edge-1",
     "agent-account fleet/edge-1",

@@ -320,7 +320,7 @@ fn a_refused_pull_password_stays_an_outage_after_the_next_change() {
                 "{status:#}"
             );
             for command in [&finding["advice"]["command"], &tree["cause"]["help"]["command"]] {
-                let expected = "connect fleet/lab --cluster-context lab --pull-secret charts-pull ";
+                let expected = "connect fleet/lab --cluster-context lab --pull-secret charts-pull";
                 assert!(command.to_string().contains(expected), "{chart}: {command}");
             }
         });

@@ -71,6 +71,12 @@ impl TargetArgs {
 }
 
 impl ConnectArgs {
+    /// Returns the address and the CA of the cluster, as an entry of a kubeconfig.
+    pub(in crate::cli) async fn address(&self) -> Result<kube::config::Cluster, String> {
+        let cluster = Cluster::find(self.kubeconfig.as_deref(), self.context.as_deref()).await;
+        Ok(cluster.map_err(|error| error.to_string())?.address())
+    }
+
     /// Reads the kubeconfig. Sends no request yet.
     pub(crate) fn open(&self) -> Result<Connection, String> {
         let runtime = runtime()?;

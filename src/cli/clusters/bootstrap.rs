@@ -99,7 +99,7 @@ fn with_account(values: String, account: Option<&str>) -> String {
 
 /// Returns whether `target` has a bootstrap chart at `url`. After a change of the Registry, the status has the earlier
 /// address until the next chart is pushed.
-fn is_pushed(target: &Target, url: &str) -> bool {
+pub(super) fn is_pushed(target: &Target, url: &str) -> bool {
     let pushed = target.status.as_ref().and_then(|status| Address::parse(status.chart_url.as_deref()?));
     pushed.is_some_and(|pushed| {
         (host::normalise(&pushed.host), pushed.repository) == host::split_repository(url)

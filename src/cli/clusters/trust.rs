@@ -22,9 +22,14 @@ pub(super) fn verify_field() -> String {
 /// Returns the field `annotations` of the OCIRepository, as YAML. It lets reports name the trusted keys without access to
 /// Secrets.
 pub(super) fn annotations_field(target: &Target) -> String {
+    format!("  annotations:\n    {TRUSTED_KEYS_ANNOTATION}: \"{}\"\n", keys(target))
+}
+
+/// Returns the value of that annotation.
+pub(super) fn keys(target: &Target) -> String {
     let keys: Vec<_> =
         target.status.iter().flat_map(|status| trust::fingerprints(&status.certificates)).collect();
-    format!("  annotations:\n    {TRUSTED_KEYS_ANNOTATION}: \"{}\"\n", keys.join(" "))
+    keys.join(" ")
 }
 
 /// Checks that a Registry without `signingSecretRef` does not merely seem so, because an outdated CRD hides the field.

@@ -302,7 +302,7 @@ fn doctor_names_an_absent_crd_and_what_it_may_not_read() {
     let fleet = fleet_with(&[]);
     fleet.forbid(forbidden().resource("targetreports"));
     let (_, report) = doctor(&fleet, &[]);
-    assert_eq!(checks(&report["notChecked"]), ["memory", "flux", "agents", "reports"], "{report:#}");
+    assert_eq!(checks(&report["notChecked"]), ["memory", "flux", "agents", "reports", "pulls"], "{report:#}");
     fleet.forbid(forbidden());
     let ran = fleet.run(&["doctor"]);
     assert!(!ran.status.success() && text(&ran.stderr).contains("--namespace"), "{ran:?}");
@@ -355,11 +355,10 @@ fn doctor_only_passes_signing_if_the_clusters_verify() {
 #[test]
 fn doctor_prints_the_command_that_connects_a_cluster_without_a_report_or_with_an_old_agent() {
     let fleet = fleet_with(&[]);
-    for check in ["reports", "agents"] {
+    for (check, flags) in [("reports", ""), ("agents", r#" --agent-image "$IMAGE""#)] {
         let (_, result) = doctor(&fleet, &[]);
         let finding = result["findings"].as_array().unwrap().iter().find(|it| it["check"] == check).unwrap();
-        let expected =
-            r#"solar-controller connect fleet/edge-1 --cluster-context edge-1 --agent-image "$IMAGE""#;
+        let expected = format!("solar-controller connect fleet/edge-1 --cluster-context edge-1{flags}");
         assert_eq!(finding["advice"]["command"], expected);
         report(&fleet, json!({}));
     }

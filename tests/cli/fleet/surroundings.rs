@@ -46,7 +46,7 @@ fn clusters_with_the_same_refused_password_share_one_finding() {
     assert_eq!(finding["targets"], json!(["fleet/edge-1", "fleet/edge-2"]), "{status:#}");
     assert_eq!(
         finding["advice"]["command"],
-        r#"solar-controller connect fleet/edge-1 --cluster-context edge-1 --pull-secret charts-pull --agent-image "$IMAGE""#
+        "solar-controller connect fleet/edge-1 --cluster-context edge-1 --pull-secret charts-pull"
     );
 }
 
@@ -74,7 +74,7 @@ fn the_remedy_for_a_refused_release_names_the_pull_secret_of_its_address() {
         );
         for command in [&["status"][..], &["trace", "target/fleet/edge-1"]] {
             let printed = fleet.prints(command);
-            assert!(printed.contains(&format!(" --pull-secret {expected} ")), "{address}: {printed}");
+            assert!(printed.contains(&format!(" --pull-secret {expected}")), "{address}: {printed}");
         }
     }
 }

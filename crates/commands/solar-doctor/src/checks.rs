@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use serde::Serialize;
+use solar_api::ChartState;
+use solar_api::names::SET_LABEL;
 use solar_core::charts::content::TEMPLATE_VERSION;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::counted;
@@ -19,6 +21,7 @@ use solar_explain::{Gap, NO_FLUX, Snapshot};
 
 use super::alerts::{self, Monitoring};
 use crate::objects::{self, DoctorFinding, Scope, about, manual, remedy};
+use crate::pulls::cannot_pull;
 
 const MIB: u64 = 1 << 20;
 const ALL: Scope<'static> = &|_, _| true;
@@ -29,6 +32,8 @@ pub struct Facts {
     pub snapshot: Snapshot,
     /// The Releases without `defaults: Safe`.
     pub(crate) without_defaults: Vec<ObjectName>,
+    /// The namespaces with Releases from `apply`.
+    pub(crate) applied_namespaces: BTreeSet<String>,
     pub(crate) controllers: Result<Vec<Controller>, String>,
     /// Whether the user may read CRDs. Otherwise the snapshot says nothing about them.
     pub(crate) reads_crds: Result<(), String>,
@@ -62,6 +67,8 @@ pub enum Check {
     Agents,
     /// Each cluster reports
     Reports,
+    /// Each cluster can pull its charts
+    Pulls,
     /// Each Release has `defaults: Safe`
     Defaults,
     /// Each Release for several Targets has a canary stage
@@ -74,6 +81,8 @@ pub enum Check {
     Alerts,
     /// No Registry has a cloud provider beside a pull Secret
     Providers,
+    /// The Targets are in git if the Releases are
+    Targets,
 }
 
 /// The result of one check.
@@ -98,6 +107,7 @@ impl Check {
             Self::Flux => flux(facts),
             Self::Agents => agents(facts),
             Self::Reports => reports(facts),
+            Self::Pulls => pulls(facts),
             Self::Defaults => {
                 facts.need(&["Release"]).map(|()| objects::defaults(cache, &facts.without_defaults, ALL))
             }
@@ -106,6 +116,7 @@ impl Check {
             Self::Signing => signing(facts),
             Self::Alerts => facts.monitoring.as_ref().map_err(Clone::clone).and_then(alerts::check),
             Self::Providers => providers(facts),
+            Self::Targets => targets(facts),
         };
         match found {
             Ok(None) => CheckStatus::Passed,
@@ -138,6 +149,8 @@ pub fn sentences(
         | Check::Flux
         | Check::Agents
         | Check::Reports
+        | Check::Pulls
+        | Check::Targets
         | Check::Alerts => None,
     };
     let sentence = |it: DoctorFinding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
@@ -275,17 +288,12 @@ fn flux(facts: &Facts) -> Found {
     }))
 }
 
-/// Returns the remedy `fix`, with the command that connects the cluster of `target`. The agent runs from the controller's image.
-fn connect(facts: &Facts, target: &ObjectName, fix: &str, page: &str) -> Advice {
-    let known = facts.controllers.iter().flatten().find_map(|it| it.image.as_deref());
-    let (image, note) = match known {
-        Some(image) => (word(image), ""),
-        None => ("\"$IMAGE\"".to_owned(), " Set IMAGE to the image of the controller."),
-    };
+/// Returns the remedy `fix`, with the command that connects the cluster of `target`. Each of the `flags` begins with a space.
+fn connect(target: &ObjectName, flags: &str, fix: &str, page: &str) -> Advice {
     let (name, context) = (word(&target.to_string()), word(&target.name));
     remedy(
-        &format!("{fix} The command is for the first Target, and takes its name for the context.{note}"),
-        format!("solar-controller connect {name} --cluster-context {context} --agent-image {image}"),
+        &format!("{fix} The command is for the first Target, and takes its name for the context."),
+        format!("solar-controller connect {name} --cluster-context {context}{flags}"),
         page,
     )
 }
@@ -298,12 +306,12 @@ fn agents(facts: &Facts) -> Found {
         "Target",
         "with an agent that is outdated or may not read Pods, and so misses failures",
         |first| {
-            connect(
-                facts,
-                first,
-                "Connect each cluster again, with any further flags that it had before.",
-                "reports#run-connect-again",
-            )
+            let (image, note) = match facts.controllers.iter().flatten().find_map(|it| it.image.as_deref()) {
+                Some(image) => (word(image), ""),
+                None => ("\"$IMAGE\"".to_owned(), " Set IMAGE to that image."),
+            };
+            let fix = format!("Connect each cluster again, with the image of the controller.{note}");
+            connect(first, &format!(" --agent-image {image}"), &fix, "reports#run-connect-again")
         },
     ))
 }
@@ -316,7 +324,7 @@ fn reports(facts: &Facts) -> Found {
             message: "there is no Target, so nothing is delivered".to_owned(),
             objects: Vec::new(),
             advice: manual(
-                "Connect a cluster, for example with `connect fleet/edge-1 --cluster-context edge-1 --agent-image IMAGE`.",
+                "Connect a cluster, for example with `connect fleet/edge-1 --cluster-context edge-1`.",
                 "reports#connect-a-cluster",
             ),
         }));
@@ -328,7 +336,39 @@ fn reports(facts: &Facts) -> Found {
     let targets = cache.targets.names().filter(|it| !reporting.contains(it) || is_silent(it));
     Ok(about(targets, "Target", "without a current report, so failures there go unnoticed", |first| {
         let fix = "Connect each cluster, or carry its reports. `status` says why one is silent.";
-        connect(facts, first, fix, "reports#connect-a-cluster")
+        connect(first, "", fix, "reports#connect-a-cluster")
+    }))
+}
+
+fn pulls(facts: &Facts) -> Found {
+    let cache = &facts.snapshot.cache;
+    let failing = facts.reporting(|it| it.bootstrap.state == ChartState::FetchFailed)?;
+    let targets = failing.into_iter().filter(|name| {
+        let has_chart = cache.targets.get(name).is_some_and(|it| it.status.get().chart_url.is_some());
+        let report = cache.reports.get(name).and_then(|it| it.observation.as_ref());
+        cannot_pull(report.and_then(|it| it.bootstrap.message.as_deref()).unwrap_or_default(), has_chart)
+    });
+    Ok(about(
+        targets,
+        "Target",
+        "where Flux cannot pull the bootstrap chart, so no change arrives",
+        |first| {
+            let fix = "Connect each cluster again. That copies a missing pull Secret, renews the certificates, and names any other cause.";
+            connect(first, "", fix, "reports#pull-secrets")
+        },
+    ))
+}
+
+fn targets(facts: &Facts) -> Found {
+    facts.need_targets(&["Release"])?;
+    let outside = facts.snapshot.cache.targets.iter().filter(|it| {
+        facts.applied_namespaces.contains(&*it.meta.name.namespace) && !it.labels.contains_key(SET_LABEL)
+    });
+    let message =
+        "outside git, so `plan` misses the effects there, and only the management cluster has the labels";
+    Ok(about(outside.map(|it| &it.meta.name), "Target", message, |first| {
+        let fix = "Write each Target to a folder that `apply` reads, such as fleet/targets, and commit it.";
+        connect(first, " --output fleet/targets", fix, "reports#keep-the-target-in-git")
     }))
 }
 
@@ -359,9 +399,7 @@ fn signing(facts: &Facts) -> Found {
     }
     let message = "where Flux verifies no signatures, so any account with push access can install anything";
     Ok(about(trusting, "Target", message, |first| {
-        let fix =
-            "Connect each cluster again with its earlier flags, or apply the output of `bootstrap` there.";
-        connect(facts, first, fix, "signing#turn-it-on")
+        connect(first, "", "Connect each cluster again.", "signing#turn-it-on")
     }))
 }
 

@@ -7,4 +7,5 @@ mod alerts;
 pub mod checks;
 mod monitoring;
 pub mod objects;
+pub mod pulls;
 pub mod read;

@@ -1,12 +1,14 @@
 //! Reads what the checks need. What the user may not read stays unknown.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
+use solar_api::names::SET_LABEL;
 use solar_cluster::unreachable;
 use solar_core::naming::object::ObjectName;
 use solar_explain::{Gap, Snapshot};
@@ -29,10 +31,17 @@ pub async fn facts(
     now: Timestamp,
 ) -> Result<Facts, String> {
     let (source, without_defaults) = (Source::new(client.clone(), namespace), RefCell::new(Vec::new()));
-    // The cache only has the effects of `spec.defaults`, so the Releases without that field are noted while they are listed.
+    let applied_namespaces = RefCell::new(BTreeSet::new());
+    // The cache only has the effects of `spec.defaults` and not all labels, so these facts are noted while the Releases are listed.
     let note = |kind, raw: &Raw| {
-        if kind == "Release" && raw.parse::<solar_api::Release>().is_ok_and(|it| it.spec.defaults.is_none()) {
+        let Some(Ok(release)) = (kind == "Release").then(|| raw.parse::<solar_api::Release>()) else {
+            return;
+        };
+        if release.spec.defaults.is_none() {
             without_defaults.borrow_mut().push(raw.name());
+        }
+        if release.labels().contains_key(SET_LABEL) {
+            applied_namespaces.borrow_mut().extend(release.namespace());
         }
     };
     let ((), controllers, reads_crds, monitoring) = tokio::join!(biased; source.list(&KINDS, note), controllers(client), reads_crds(client), monitoring::read(client));
@@ -64,8 +73,23 @@ pub async fn facts(
         return Err(format!("the namespace {namespace} has no Targets and no Releases: correct --namespace"));
     }
     source.check(now).await;
-    let without_defaults = without_defaults.into_inner();
-    Ok(Facts { snapshot: source.into_snapshot(), without_defaults, controllers, reads_crds, monitoring, now })
+    Ok(Facts {
+        snapshot: source.into_snapshot(),
+        without_defaults: without_defaults.into_inner(),
+        applied_namespaces: applied_namespaces.into_inner(),
+        controllers,
+        reads_crds,
+        monitoring,
+        now,
+    })
+}
+
+/// Returns the images of the controller's Deployments in all namespaces.
+///
+/// # Errors
+/// If Deployments cannot be listed.
+pub async fn controller_images(client: &Client) -> Result<BTreeSet<String>, String> {
+    Ok(controllers(client).await?.into_iter().filter_map(|it| it.image).collect())
 }
 
 async fn controllers(client: &Client) -> Result<Vec<Controller>, String> {

@@ -7,6 +7,9 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
+use k8s_openapi::api::authorization::v1::{
+    ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
+};
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
@@ -18,10 +21,14 @@ use solar_core::naming::fit::fit;
 use solar_core::naming::object::ObjectName;
 use solar_terminal::{duration, say, warn};
 
-use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
+use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::agent::token::{self, NAME, Token};
 use crate::cli::args::connection::{ConnectArgs, TargetArgs, namespace_name};
 
+/// How long a token is valid without `--duration`.
+pub(in crate::cli) const DEFAULT_DURATION: Duration = Duration::from_hours(365 * 24);
+/// The field manager of the account's objects.
+const MANAGER: &str = "solar-controller";
 /// The longest name of an object.
 const MAX_NAME: usize = 253;
 /// How often, and after which pause, to look for the token in a new Secret.
@@ -62,9 +69,9 @@ pub struct AccessArgs {
     /// Proxy through which the agent reaches the management cluster
     #[arg(long, value_name = "URL")]
     pub proxy: Option<url::Url>,
-    /// How long each token of the agent is valid. The API server may shorten this. The agent renews its token itself
-    #[arg(long, default_value = "365d", value_parser = duration, value_name = "DURATION")]
-    pub duration: Duration,
+    /// How long each token of the agent is valid; 365d by default. The API server may shorten this. The agent renews its token itself
+    #[arg(long, value_parser = duration, value_name = "DURATION")]
+    pub duration: Option<Duration>,
     /// Give the agent a token that never expires, stored in a Secret on the management cluster. Use it for a cluster that may be
     /// offline for too long to renew its token
     #[arg(long, conflicts_with = "duration")]
@@ -72,10 +79,11 @@ pub struct AccessArgs {
 }
 
 impl AccessArgs {
-    /// Returns the entry for the management cluster in the agent's kubeconfig.
-    pub(in crate::cli) async fn address(&self, own: &ConnectArgs) -> Result<kube::config::Cluster, String> {
-        let cluster = Cluster::find(own.kubeconfig.as_deref(), own.context.as_deref()).await;
-        let mut address = cluster.map_err(|error| error.to_string())?.address();
+    /// Returns `address`, the entry for the management cluster in the agent's kubeconfig, with these flags.
+    pub(in crate::cli) fn applied_to(
+        &self,
+        mut address: kube::config::Cluster,
+    ) -> Result<kube::config::Cluster, String> {
         if let Some(server) = &self.server {
             address.server = Some(server.as_str().trim_end_matches('/').to_owned());
         }
@@ -112,13 +120,13 @@ pub fn run(args: &AccountArgs) -> Result<(), String> {
         if args.revoke {
             return account.revoke().await;
         }
-        let address = args.access.address(&args.connect).await?;
+        let address = args.access.applied_to(args.connect.address().await?)?;
         get::<Target>(&connection, &target).await?;
         account.create().await?;
         let token = if args.access.permanent {
             account.permanent_token().await?
         } else {
-            let token = account.token(args.access.duration).await?;
+            let token = account.token(args.access.duration.unwrap_or(DEFAULT_DURATION)).await?;
             let advice = if args.secret {
                 "The agent renews it in its Secret"
             } else {
@@ -186,6 +194,57 @@ impl<'a> Account<'a> {
         object
     }
 
+    /// Fails if the user may not create the account or its token. It changes nothing.
+    pub async fn rehearse(&self, is_permanent: bool) -> Result<(), String> {
+        let empty = TargetReport::new(&self.target.name, TargetReportSpec::default());
+        let params = PostParams { dry_run: true, ..PostParams::default() };
+        match self.api().create(&params, &empty).await.map_err(Problem::from) {
+            Ok(_) | Err(Problem::AlreadyExists | Problem::NotFound) => {}
+            Err(problem) => return Err(format!("cannot create TargetReport {}: {problem}", self.target)),
+        }
+        let [account, role, binding] = self.objects();
+        self.try_apply::<ServiceAccount>(account).await?;
+        self.try_apply::<Role>(role).await?;
+        self.try_apply::<RoleBinding>(binding).await?;
+        if is_permanent {
+            return self.try_apply::<Secret>(self.token_secret()).await;
+        }
+        let action = ResourceAttributes {
+            verb: Some("create".to_owned()),
+            resource: Some("serviceaccounts".to_owned()),
+            subresource: Some("token".to_owned()),
+            namespace: Some(self.name.namespace.to_string()),
+            name: Some(self.name.name.to_string()),
+            ..ResourceAttributes::default()
+        };
+        let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(action), ..Default::default() };
+        let review = SelfSubjectAccessReview { spec, ..Default::default() };
+        let answer = Api::all(self.connection.client.clone()).create(&PostParams::default(), &review).await;
+        // Without an answer, the request for the token decides.
+        if answer.is_ok_and(|it| it.status.is_some_and(|it| !it.allowed)) {
+            return Err(format!(
+                "cannot get a token for ServiceAccount {}: you may not create serviceaccounts/token",
+                self.name
+            ));
+        }
+        Ok(())
+    }
+
+    async fn try_apply<K: Namespaced>(&self, object: Value) -> Result<(), String> {
+        let params = PatchParams::apply(MANAGER).force().dry_run();
+        match self.api::<K>().patch(&self.name.name, &params, &Patch::Apply(object)).await {
+            // The Role of the binding does not exist yet.
+            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
+            tried => tried.map(drop).map_err(|error| self.failed::<K>("create", error)),
+        }
+    }
+
+    fn token_secret(&self) -> Value {
+        let mut secret = self.object::<Secret>(json!({ "type": "kubernetes.io/service-account-token" }));
+        secret["metadata"]["annotations"] = json!({ "kubernetes.io/service-account.name": self.name.name });
+        secret
+    }
+
     /// Creates what is missing, and returns the uid of the ServiceAccount.
     pub async fn create(&self) -> Result<String, String> {
         let target = self.target;
@@ -229,10 +288,8 @@ impl<'a> Account<'a> {
 
     /// Returns the token that never expires. Kubernetes writes it to a Secret, and it is valid as long as that exists.
     pub async fn permanent_token(&self) -> Result<String, String> {
-        let mut secret = self.object::<Secret>(json!({ "type": "kubernetes.io/service-account-token" }));
-        secret["metadata"]["annotations"] = json!({ "kubernetes.io/service-account.name": self.name.name });
         for _ in 0..LOOKS.0 {
-            let data = self.apply::<Secret>(secret.clone()).await?.data.unwrap_or_default();
+            let data = self.apply::<Secret>(self.token_secret()).await?.data.unwrap_or_default();
             if let Some(token) = data.get("token").and_then(|it| String::from_utf8(it.0.clone()).ok()) {
                 // No expiry has to be announced any more.
                 let _ = token::announce(&self.connection.client, self.target, None).await;
@@ -245,18 +302,6 @@ impl<'a> Account<'a> {
             "Kubernetes has put no token into Secret {}: check its token controller, or leave out --permanent",
             self.name
         ))
-    }
-
-    /// Returns whether `kubeconfig` has the token that never expires.
-    pub async fn is_permanent_token_in(&self, kubeconfig: &str) -> bool {
-        if kubeconfig.is_empty() || Token::of_kubeconfig(kubeconfig).is_some() {
-            return false;
-        }
-        let secrets = Api::<Secret>::namespaced(self.connection.client.clone(), &self.name.namespace);
-        // Users who may not read the Secret cannot use its token either.
-        let token = secrets.get(&self.name.name).await.ok().and_then(|it| it.data?.remove("token"));
-        token
-            .is_some_and(|it| str::from_utf8(&it.0).is_ok_and(|it| !it.is_empty() && kubeconfig.contains(it)))
     }
 
     /// Returns the agent's kubeconfig.
@@ -290,7 +335,7 @@ impl<'a> Account<'a> {
     }
 
     async fn apply<K: Namespaced>(&self, object: Value) -> Result<K, String> {
-        let params = PatchParams::apply("solar-controller").force();
+        let params = PatchParams::apply(MANAGER).force();
         let applied = self.api::<K>().patch(&self.name.name, &params, &Patch::Apply(object)).await;
         applied.map_err(|error| match error {
             kube::Error::Api(status) if status.is_not_found() => format!(

@@ -282,8 +282,13 @@ fn readers(agent: &Agent<'_>) -> String {
     agent.options.may_read.iter().map(|(plural, group)| reader(plural, group, agent.namespace)).collect()
 }
 
+/// Returns the name of the ClusterRole and its binding for one resource of `--agent-may-read`.
+pub(in crate::cli) fn reader_name(plural: &str, group: &str, namespace: &str) -> String {
+    format!("{NAME}-{namespace}:{plural}.{group}").trim_end_matches('.').to_owned()
+}
+
 fn reader(plural: &str, group: &str, namespace: &str) -> String {
-    let name = quoted(format!("{NAME}-{namespace}:{plural}.{group}").trim_end_matches('.'));
+    let name = quoted(&reader_name(plural, group, namespace));
     let rule = json!({ "apiGroups": [group], "resources": [plural], "verbs": ["get"] });
     let binding = cluster_role_binding(&name, &quoted(namespace));
     format!(

@@ -20,6 +20,51 @@ pub(super) fn missing_flags(version: Option<&str>, flags: &[String]) -> Vec<&'st
     (!has("--concurrent")).then_some(CONCURRENT).into_iter().chain(cancel).collect()
 }
 
+/// Returns a warning if this `version` of Flux has a fault that harms workloads.
+pub(super) fn faulty_flux(version: &str) -> Option<String> {
+    let mut numbers = version.trim_start_matches('v').split(['.', '-', '+']).map(|it| it.parse::<u32>().ok());
+    let (fault, fixed) = match [numbers.next()??, numbers.next()??, numbers.next()??] {
+        [2, 7, 0..=4] => ("lets the status of a failing HelmRelease grow without end", "2.7.5"),
+        [2, 8, 0..=2] => ("can fail to render a chart that has `---` within its content", "2.8.3"),
+        _ => return None,
+    };
+    Some(format!("Flux {version} {fault}. Upgrade it to {fixed} or a later patch version"))
+}
+
+/// Returns the image for the agent from the `images` of the controller's Deployments.
+pub(super) fn only_image(images: BTreeSet<String>) -> Result<String, String> {
+    match &Vec::from_iter(images)[..] {
+        [image] => Ok(image.clone()),
+        [] => Err("the management cluster has no Deployment of the controller".to_owned()),
+        several => {
+            Err(format!("the Deployments of the controller have different images ({})", several.join(", ")))
+        }
+    }
+}
+
+/// Returns the pull Secret for the agent's `image`: that of a Registry that contains it, or else that of the last of the
+/// `registries`, which has the Target's charts, if it is on the same host.
+pub(super) fn secret_for_image<'r>(image: &str, registries: &'r [Registry]) -> Option<&'r str> {
+    let containing = registries.iter().filter(|it| image.starts_with(&format!("{}/", it.spec.hostname)));
+    let host = image.split_once('/').map(|(host, _)| host);
+    let on_host = registries.last().filter(|it| it.spec.hostname.split('/').next() == host);
+    containing
+        .chain(on_host)
+        .find_map(|it| it.spec.target_pull_secret_name.as_deref().filter(|it| !it.is_empty()))
+}
+
+/// Fails if `--read-only` would change for an agent that the HelmRelease `owner` delivers, because its chart has the roles.
+pub(super) fn may_deliver(owner: &str, is_read_only: bool, wants_read_only: bool) -> Result<(), String> {
+    let (flag, remedy) = match (is_read_only, wants_read_only) {
+        (false, true) => ("--read-only", "give this Target the value `readOnly: true` in that Release"),
+        (true, false) => ("--reset read-only", "take this Target out of that Release first"),
+        _ => return Ok(()),
+    };
+    Err(format!(
+        "a Release delivers the agent, with the HelmRelease {owner}, so {flag} would have no effect: leave it out, and {remedy}"
+    ))
+}
+
 /// Returns the account that helm-controller uses for a HelmRelease without one, if its `flags` lock it down.
 pub(super) fn default_account(flags: &[String]) -> Option<String> {
     let words: Vec<_> = flags.iter().flat_map(|flag| flag.splitn(2, '=')).collect();
@@ -157,6 +202,44 @@ mod tests {
         ] {
             let flags: Vec<_> = flags.into_iter().map(String::from).collect();
             assert_eq!(missing_flags(version, &flags), missing, "{version:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_faulty_patch_versions_of_flux_get_a_warning() {
+        for version in ["v2.7.0", "v2.7.4", "2.8.0", "v2.8.2+vendor.1", "v2.8.0-rc.1"] {
+            assert!(faulty_flux(version).is_some(), "{version}");
+        }
+        for version in ["v2.6.4", "v2.7.5", "v2.7.10", "v2.8.3", "v2.9.0", "v1.7.0", "v2.7", "latest"] {
+            assert_eq!(faulty_flux(version), None);
+        }
+    }
+
+    #[test]
+    fn the_agent_only_gets_an_image_that_all_controllers_have() {
+        for (images, expected) in [(&["a"][..], Some("a")), (&[], None), (&["a", "b"], None)] {
+            assert_eq!(
+                only_image(images.iter().map(ToString::to_string).collect()).ok().as_deref(),
+                expected
+            );
+        }
+    }
+
+    #[test]
+    fn the_image_gets_the_pull_secret_of_its_registry_or_of_the_charts_on_its_host() {
+        let registries = [("a.example/x", "x"), ("b.example/x", "b"), ("a.example/charts", "charts")].map(
+            |(host, secret)| {
+                let spec = json!({ "hostname": host, "targetPullSecretName": secret });
+                Registry::new(secret, serde_json::from_value::<RegistrySpec>(spec).unwrap())
+            },
+        );
+        for (image, expected) in [
+            ("a.example/x/agent", Some("x")),
+            ("a.example/y/agent", Some("charts")),
+            ("b.example/y/agent", None),
+            ("agent", None),
+        ] {
+            assert_eq!(secret_for_image(image, &registries), expected, "{image}");
         }
     }
 

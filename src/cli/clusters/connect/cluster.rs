@@ -3,19 +3,22 @@
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
 use k8s_openapi::api::core::v1::{Namespace, Pod, Secret};
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding};
 use kube::api::{
-    Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams, PostParams,
+    Api, ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams,
+    PostParams,
 };
 use kube::{Client, ResourceExt as _};
+use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::names::LAST_APPLIED_ANNOTATION;
 use solar_report::BOOTSTRAP;
 
+use super::settings::{self, Installed};
 use super::{POLL_INTERVAL, checks, note, warning};
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
-use crate::agent::token::{FIELD_MANAGER, NAME};
+use crate::agent::token::{FIELD_MANAGER, KUBECONFIG_KEY, NAME};
 use crate::agent::{flux, handover, problem};
-use crate::cli::clusters::agent::options::AgentOptions;
 
 /// How often a throttled list is repeated.
 const RETRIES: usize = 20;
@@ -28,6 +31,16 @@ pub(super) struct TargetCluster<'a> {
     pub namespace: &'a str,
 }
 
+/// Returns the ClusterRoleBindings of the cluster at `url`, which show some settings of its agent.
+pub(super) async fn role_bindings(client: &Client, url: &str) -> Result<Vec<ClusterRoleBinding>, String> {
+    match Api::all(client.clone()).list(&ListParams::default()).await.map_err(Problem::from) {
+        Ok(list) => Ok(list.items),
+        // The checks that follow name what such a cluster or such a user lacks, if it matters.
+        Err(Problem::NotFound | Problem::Forbidden(_)) => Ok(Vec::new()),
+        Err(problem) => Err(format!("cannot look for an agent on the cluster {url}: {problem}")),
+    }
+}
+
 impl TargetCluster<'_> {
     fn failed(&self, action: &str, problem: &Problem) -> String {
         format!("cannot {action} on the cluster {}: {problem}", self.url)
@@ -36,6 +49,45 @@ impl TargetCluster<'_> {
     pub async fn get<K: Namespaced>(&self, name: &str) -> Result<Option<K>, String> {
         let found = Api::<K>::namespaced(self.client.clone(), self.namespace).get_opt(name).await;
         found.map_err(|error| self.failed(&format!("read {} {name}", kind_name::<K>()), &error.into()))
+    }
+
+    /// Returns the agent's Deployment.
+    pub async fn agent(&self) -> Result<Option<Deployment>, String> {
+        self.get(NAME).await
+    }
+
+    /// Reads the objects that hold the cluster's settings.
+    pub async fn installed(&self, bindings: &[ClusterRoleBinding]) -> Result<Installed, String> {
+        Ok(Installed {
+            source: self.bootstrap(&flux::oci_repositories()).await?,
+            release: self.bootstrap(&flux::helm_releases()).await?,
+            pod: self.agent().await?.and_then(|it| it.spec.template.spec),
+            kubeconfig: (self.get::<Secret>(NAME).await?)
+                .and_then(|it| Some(pem::text(&it.data?.get(KUBECONFIG_KEY)?.0).to_string())),
+            may_read: settings::may_read(bindings, self.namespace),
+        })
+    }
+
+    /// Merges `patch` into the object `bootstrap` of a kind of Flux, and returns the result.
+    pub async fn patch_bootstrap(&self, resource: &ApiResource, patch: &Value) -> Result<Value, String> {
+        let api = flux::api(self.client.clone(), Some(self.namespace), resource);
+        let params = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
+        let patched = api.patch(BOOTSTRAP, &params, &Patch::Merge(patch)).await;
+        let action = format!("update {} {BOOTSTRAP}", resource.kind);
+        patched.map(|it| json!(it)).map_err(|error| self.failed(&action, &error.into()))
+    }
+
+    /// Deletes a ClusterRole and its binding. The binding goes last, because a repeated `connect` finds the role by it.
+    pub async fn delete_role(&self, name: &str) -> Result<(), String> {
+        let checked = |result: kube::Result<()>| match result.map_err(Problem::from) {
+            Ok(()) | Err(Problem::NotFound) => Ok(()),
+            Err(problem) => Err(self.failed(&format!("delete ClusterRole {name} and its binding"), &problem)),
+        };
+        let params = DeleteParams::default();
+        checked(Api::<ClusterRole>::all(self.client.clone()).delete(name, &params).await.map(drop))?;
+        checked(Api::<ClusterRoleBinding>::all(self.client.clone()).delete(name, &params).await.map(drop))?;
+        note(&format!("Deleted ClusterRole {name} and its binding on the cluster."));
+        Ok(())
     }
 
     /// Returns the object `bootstrap` of a kind of Flux. Fails if the cluster lacks that kind.
@@ -51,7 +103,7 @@ impl TargetCluster<'_> {
             }
         }
         match listed {
-            Ok(list) => Ok(list.into_iter().next().map(|object| object.data)),
+            Ok(list) => Ok(list.into_iter().next().map(|object| json!(object))),
             Err(Problem::NotFound) => Err(format!(
                 "the cluster {} has no Flux, or one older than 2.6: it lacks {} of {}. Run `flux install` there",
                 self.url, resource.kind, resource.api_version
@@ -72,12 +124,15 @@ impl TargetCluster<'_> {
         let Some(controller) = self.get::<Deployment>("helm-controller").await? else {
             warning(&format!(
                 "the cluster has the CRDs of Flux, but no Deployment helm-controller in {namespace}. \
-                 Check that Flux runs, with the flags in `solar-controller docs target-clusters#failures`"
+                 Check that Flux runs, with the flags in `solar-controller docs target-clusters#flags-for-helm-controller-in-production`"
             ));
             return Ok(None);
         };
         let version = controller.labels().get("app.kubernetes.io/version").cloned();
         note(&format!("The cluster {} has Flux {}.", self.url, version.as_deref().unwrap_or("2.6 or newer")));
+        if let Some(text) = version.as_deref().and_then(checks::faulty_flux) {
+            warning(&text);
+        }
         let containers = controller.spec.template.spec.into_iter().flat_map(|it| it.containers);
         let flags: Vec<_> = containers.filter_map(|it| it.args).flatten().collect();
         let missing = checks::missing_flags(version.as_deref(), &flags);
@@ -125,28 +180,30 @@ impl TargetCluster<'_> {
         }
     }
 
-    /// Fills in the tolerations and the node selector of the present agent, where `options` has none. Without them, a repair could
-    /// leave the agent without a node.
-    pub async fn with_placement(&self, mut options: AgentOptions) -> Result<AgentOptions, String> {
-        let pod =
-            self.get::<Deployment>(NAME).await?.and_then(|it| it.spec.template.spec).unwrap_or_default();
-        if options.tolerations.is_empty() {
-            options.tolerations = pod.tolerations.unwrap_or_default();
-        }
-        if options.node_selector.is_empty() {
-            options.node_selector = pod.node_selector.into_iter().flatten().collect();
-        }
-        Ok(options)
-    }
-
-    /// Applies `object`, and returns whether that has changed it.
-    pub async fn apply(&self, object: &Value) -> Result<bool, String> {
+    /// Returns the API, the kind and the name of `object`.
+    fn locate<'o>(&self, object: &'o Value) -> (Api<DynamicObject>, &'o str, &'o str) {
         let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
         let [api_version, kind, name] =
             ["/apiVersion", "/kind", "/metadata/name"].map(|pointer| text(pointer).unwrap_or_default());
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
-        let api = flux::api(self.client.clone(), text("/metadata/namespace"), &resource);
+        (flux::api(self.client.clone(), text("/metadata/namespace"), &resource), kind, name)
+    }
+
+    /// Fails if the API server would refuse to apply `object`.
+    pub async fn rehearse(&self, object: &Value) -> Result<(), String> {
+        let (api, kind, name) = self.locate(object);
+        let params = PatchParams::apply(FIELD_MANAGER).force().dry_run();
+        match api.patch(name, &params, &Patch::Apply(object)).await.map_err(Problem::from) {
+            // The role of a binding does not exist yet.
+            Ok(_) | Err(Problem::NotFound) => Ok(()),
+            Err(problem) => Err(self.failed(&format!("apply {kind} {name}"), &problem)),
+        }
+    }
+
+    /// Applies `object`, and returns whether that has changed it.
+    pub async fn apply(&self, object: &Value) -> Result<bool, String> {
+        let (api, kind, name) = self.locate(object);
         let failed = |error: kube::Error| self.failed(&format!("apply {kind} {name}"), &error.into());
         // A controller may write the status meanwhile, which leaves the generation as it is.
         let revision = |it: DynamicObject| it.metadata.generation.ok_or(it.metadata.resource_version);
@@ -178,14 +235,6 @@ impl TargetCluster<'_> {
             note(&format!("Removed {entry} from Secret {name} on the cluster."));
         }
         Ok(())
-    }
-
-    /// Returns whether the cluster has an agent with `--read-only`. A repair must not give it more permissions.
-    pub async fn has_read_only_agent(&self) -> Result<bool, String> {
-        let pod = self.get::<Deployment>(NAME).await?.and_then(|it| it.spec.template.spec);
-        let mut flags =
-            pod.into_iter().flat_map(|pod| pod.containers).flat_map(|it| it.args.unwrap_or_default());
-        Ok(flags.any(|flag| flag == "--read-only"))
     }
 
     /// Returns the agent's Deployment and the name of its HelmRelease, if it has one. The label stays when a Release is removed.
@@ -244,7 +293,7 @@ impl TargetCluster<'_> {
                 let why: Vec<_> = waiting.reason.into_iter().chain(waiting.message).collect();
                 format!("the agent's Pod waits: {}", why.join(": "))
             }
-            (None, Some(_)) => "the agent runs; if it cannot reach the management cluster, run `connect` again with --server, --server-ca or --proxy".to_owned(),
+            (None, Some(_)) => "the agent runs; if it cannot reach the management cluster, run `connect` again with --server, --server-ca or --proxy, or with --reset server,server-ca for those of your kubeconfig".to_owned(),
             (None, None) => format!("the agent's Pod is {}", status.phase.unwrap_or_default()),
         }
     }

@@ -55,20 +55,18 @@ fn advice(target: &ObjectName, registry: Option<&CachedRegistry>, note: &str) ->
                 "Put a password that works into the pull Secret {secret} in namespace {}, and copy it to each cluster with `connect`.",
                 target.namespace
             ),
-            "IMAGE to the image of the agent",
+            "",
         ),
         None => (
             "Correct the pull settings of the Registry of that host, and copy its pull Secret to each cluster with `connect`."
                 .to_owned(),
-            "SECRET to that Secret, and IMAGE to the image of the agent",
+            " For the command, set SECRET to that Secret.",
         ),
     };
     Advice::new(
+        format!("{fix} {note}{variables}"),
         format!(
-            "{fix} {note} For the command, set {variables}, and add the other flags that the cluster was connected with."
-        ),
-        format!(
-            "solar-controller connect {} --cluster-context {} --pull-secret {} --agent-image \"$IMAGE\"",
+            "solar-controller connect {} --cluster-context {} --pull-secret {}",
             word(&target.to_string()),
             word(&target.name),
             secret.as_deref().unwrap_or("\"$SECRET\"")
