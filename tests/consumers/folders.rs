@@ -149,6 +149,40 @@ fn a_chart_manifests_and_overlays_pass_a_canary_and_return_with_a_revert() {
 }
 
 #[test]
+fn a_changed_config_map_replaces_only_the_pods_that_use_it() {
+    let Some(team) = Team::new("restarts") else { return };
+    let (story, repository) = (&team.story, &team.repository);
+    for name in ["web", "worker"] {
+        let container = json!({ "name": "main", "image": "images.example/web:1", "envFrom": [{ "configMapRef": { "name": name } }] });
+        let template =
+            json!({ "metadata": { "labels": { "app": name } }, "spec": { "containers": [container] } });
+        let spec = json!({ "selector": { "matchLabels": { "app": name } }, "template": template });
+        let deployment = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": name }, "spec": spec });
+        repository.write(&format!("plain/{name}.json"), deployment.to_string());
+        repository.write(&format!("plain/{name}.yaml"), config_map(name, "text: first"));
+    }
+    team.name("plain", &json!({ "rollout": stages(), "restartOnConfig": true }));
+    team.merge("Begin");
+    story.next_chart("edge");
+    let _agent = story.connect_with_agent("edge");
+    story.until_installed_is("Target", "edge", "UpToDate");
+    let templates = || {
+        let all = story.items(&format!("/apis/apps/v1/namespaces/{}/deployments", story.apps()));
+        all.iter().map(|it| it["spec"]["template"].clone()).collect::<Vec<_>>()
+    };
+    let before = templates();
+
+    repository.replace("plain/web.yaml", "first", "second");
+    team.merge("Change a setting");
+    team.until_rolled_out(&["plain"]);
+    team.until_texts_are(&json!({ "web": "second", "worker": "first" }));
+    story.until_installed_is("Release", "plain", "UpToDate");
+    let is_replaced: Vec<_> =
+        templates().iter().zip(&before).map(|(after, before)| after != before).collect();
+    assert_eq!(is_replaced, [true, false]);
+}
+
+#[test]
 fn objects_without_a_helm_release_move_in_as_the_manual_says() {
     let Some(team) = Team::new("argo") else { return };
     let (story, repository, apps) = (&team.story, &team.repository, team.story.apps());

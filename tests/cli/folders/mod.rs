@@ -6,6 +6,7 @@ mod manifests;
 mod other_tools;
 mod output;
 mod plan;
+mod restarts;
 mod secrets;
 
 use std::process::{Command, Output};

@@ -56,6 +56,8 @@ pub(crate) struct Objects {
     pub has_key: bool,
     /// Whether the Release has a rule for the health of ExternalSecrets.
     pub judges_external_secrets: bool,
+    /// The value of `spec.restartOnConfig`.
+    pub restarts_on_config: bool,
 }
 
 impl Recipe {
@@ -68,7 +70,7 @@ impl Recipe {
         variants.chain([folder]).for_each(|it| warn_of_overrides(context, it));
         let files = match objects {
             None => helm::files(context, folder, ignored)?,
-            Some(recipe @ Objects { variants, name, variables, .. }) => {
+            Some(recipe @ Objects { variants, name, variables, restarts_on_config, .. }) => {
                 let read = |folder: &Path| resources(context, folder, ignored, recipe);
                 let content = match variants {
                     None => Content::Same(read(folder)?),
@@ -78,7 +80,11 @@ impl Recipe {
                     Syntax::Flux => chart::of_manifests_with_flux_syntax(name, content),
                     Syntax::Plain | Syntax::Unset => chart::of_manifests(name, content, &variables.listed),
                 };
-                files.map_err(|error| in_folder(error.to_string()))?
+                let mut files = files.map_err(|error| in_folder(error.to_string()))?;
+                if *restarts_on_config {
+                    chart::add_checksums(&mut files);
+                }
+                files
             }
         };
         let package = pack(files).map_err(in_folder)?;

@@ -75,6 +75,7 @@ pub(crate) struct Request {
     recorded_file: Option<String>,
     object: Value,
     is_built: bool,
+    restarts_on_config: bool,
     folder: Option<PathBuf>,
     recipe: Option<Recipe>,
     errors: Vec<String>,
@@ -88,12 +89,16 @@ impl Request {
             file: file.name.clone(),
             recorded_file: is_recorded.then(|| context.root.show(&file.real)),
             is_built: names_files(&object),
+            restarts_on_config: false,
             object,
             folder: None,
             recipe: None,
             errors: Vec::new(),
         };
-        request.errors.extend(take_restart_on_config(&mut request.object).err());
+        match take_restart_on_config(&mut request.object) {
+            Ok(is_set) => request.restarts_on_config = is_set,
+            Err(why) => request.errors.push(why),
+        }
         if !request.is_built {
             return request;
         }
@@ -223,6 +228,7 @@ impl Request {
                 .map(|it| json!(it).to_string()),
             has_key: spec["decryption"].is_object(),
             judges_external_secrets: judges_external_secrets(spec),
+            restarts_on_config: self.restarts_on_config,
         })
     }
 

@@ -2,6 +2,7 @@
 //!
 //! The content of a chart decides its version. So other bytes for the same folder start a rollout of every such Release.
 
+mod checksums;
 mod flux_syntax;
 mod secrets;
 
@@ -14,6 +15,7 @@ use solar_api::JsonObject;
 use solar_core::discovery;
 use solar_core::naming::hash::sha256_hex;
 
+pub use self::checksums::{CHECKSUM_ANNOTATION, add_checksums, remove_checksums};
 pub use self::flux_syntax::is_substitution_disabled;
 pub use self::secrets::{DECRYPTION_FLAG, encrypted_secret, mark_encrypted};
 use crate::error::RenderError;
@@ -196,7 +198,7 @@ pub fn package(metadata: JsonObject, mut files: Files) -> Result<Package, Render
 }
 
 fn is_of_manifests(files: &Files) -> bool {
-    [TEMPLATE, FLUX_TEMPLATE, secrets::TEMPLATE].iter().any(|it| has_template(files, it))
+    [TEMPLATE, FLUX_TEMPLATE, secrets::TEMPLATE, checksums::TEMPLATE].iter().any(|it| has_template(files, it))
 }
 
 fn has_template(files: &Files, template: &str) -> bool {

@@ -7,6 +7,8 @@ use solar_api::names::DECRYPTS_ANNOTATION;
 use super::{Files, TEMPLATE_PATH};
 
 pub(super) const TEMPLATE: &str = include_str!("../../templates/folder/secrets.yaml");
+/// Where the template that prints the objects moves.
+pub(super) const INNER_PATH: &str = "templates/_objects.tpl";
 /// The field by which the template recognizes such a Secret.
 const MARK: &str = "x-solar-encrypted";
 /// The only file that the Kustomizations read. Their patches replace it.
@@ -27,7 +29,7 @@ pub(super) fn is_marked(object: &JsonObject) -> bool {
 /// Turns the template in `files` into a helper, and adds the template that prints the Kustomizations.
 pub(super) fn wrap(files: &mut Files) {
     let inner = files.insert(TEMPLATE_PATH.to_owned(), TEMPLATE.as_bytes().to_vec());
-    files.insert("templates/_objects.tpl".to_owned(), inner.unwrap_or_default());
+    files.insert(INNER_PATH.to_owned(), inner.unwrap_or_default());
     files.insert(STUB.0.to_owned(), STUB.1.as_bytes().to_vec());
 }
 

@@ -1,0 +1,36 @@
+//! The template that restarts the Pods of a folder when their ConfigMaps or Secrets change.
+
+use super::{Files, OBJECTS, TEMPLATE_PATH, secrets};
+
+pub(super) const TEMPLATE: &str = include_str!("../../templates/folder/checksums.yaml");
+/// Where the template that fills in the variables moves.
+const INNER_PATH: &str = "templates/_manifests.tpl";
+
+/// The annotation of a Pod template with the checksum of the ConfigMaps and Secrets that it uses.
+pub const CHECKSUM_ANNOTATION: &str = "solar.opendefense.cloud/config-checksum";
+
+/// Makes the chart of manifests in `files` add [`CHECKSUM_ANNOTATION`] to its Pod templates.
+///
+/// A chart without containers, or without ConfigMaps and Secrets, stays as it is, and so keeps its version.
+pub fn add_checksums(files: &mut Files) {
+    let mentions = |word: &str| {
+        let mut variants = files.iter().filter(|(path, _)| path.starts_with(OBJECTS));
+        variants.any(|(_, text)| String::from_utf8_lossy(text).contains(&format!("\"{word}\"")))
+    };
+    if !(mentions("containers") && (mentions("ConfigMap") || mentions("Secret"))) {
+        return;
+    }
+    // It must see the encrypted Secrets before they become Kustomizations.
+    let path = if files.contains_key(secrets::INNER_PATH) { secrets::INNER_PATH } else { TEMPLATE_PATH };
+    let inner = files.insert(path.to_owned(), TEMPLATE.as_bytes().to_vec());
+    files.insert(INNER_PATH.to_owned(), inner.unwrap_or_default());
+}
+
+/// Undoes [`add_checksums`] in a chart without encrypted Secrets. The chart then prints the same objects, without that annotation.
+pub fn remove_checksums(files: &mut Files) {
+    if super::has_template(files, TEMPLATE)
+        && let Some(inner) = files.remove(INNER_PATH)
+    {
+        files.insert(TEMPLATE_PATH.to_owned(), inner);
+    }
+}

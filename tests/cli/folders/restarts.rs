@@ -1,0 +1,148 @@
+//! `restartOnConfig`, as the real Helm renders it.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use solar_render::folder::CHECKSUM_ANNOTATION;
+use test_support::repository::{config_map, release};
+use test_support::sops::Key;
+
+use super::{Team, version};
+use crate::cli::text;
+
+/// Returns an object whose Pods have this `spec`, and at least one container.
+fn owner(kind: &str, name: &str, mut spec: Value) -> Value {
+    spec.as_object_mut().unwrap().entry("containers").or_insert(json!([{ "name": "main" }]));
+    let template = json!({ "metadata": { "labels": { "app": name } }, "spec": spec });
+    let spec = json!({ "selector": { "matchLabels": { "app": name } }, "template": template });
+    json!({ "apiVersion": "apps/v1", "kind": kind, "metadata": { "name": name }, "spec": spec })
+}
+
+fn secret(name: &str, password: &str) -> String {
+    format!("apiVersion: v1\nkind: Secret\nmetadata:\n  name: {name}\nstringData:\n  password: {password}\n")
+}
+
+/// Removes the checksums from `objects`, and returns them by the names of their owners.
+fn take_checksums(objects: &mut [Value]) -> BTreeMap<String, Value> {
+    let take = |object: &mut Value| {
+        let metadata = object.pointer_mut("/spec/template/metadata")?.as_object_mut()?;
+        let checksum = metadata.get_mut("annotations")?.as_object_mut()?.remove(CHECKSUM_ANNOTATION)?;
+        metadata.retain(|_, it| *it != json!({}));
+        Some((object["metadata"]["name"].as_str()?.to_owned(), checksum))
+    };
+    objects.iter_mut().filter_map(take).collect()
+}
+
+fn write_application(team: &Team, key: &Key) {
+    let (map, volume) = (json!({ "name": "map-${SITE}" }), |it: Value| json!({ "volumes": [it] }));
+    let odd = ["\u{7f}\u{85}<no value> {{ a }}\n---\n", "1e3", "yes"];
+    let env = json!([{ "valueFrom": { "secretKeyRef": { "name": "plain", "key": "password" } } }]);
+    let mut owners = [
+        owner(
+            "Deployment",
+            "from",
+            json!({ "containers": [{ "args": odd, "envFrom": [{ "configMapRef": map }] }] }),
+        ),
+        owner(
+            "StatefulSet",
+            "init",
+            json!({ "initContainers": [{ "env": env }], "runAsUser": 1_000_000_000 }),
+        ),
+        owner("DaemonSet", "volume", volume(json!({ "secret": { "secretName": "sealed" } }))),
+        owner("Rollout", "projected", volume(json!({ "projected": { "sources": [{ "configMap": map }] } }))),
+        owner("Deployment", "elsewhere", volume(json!({ "configMap": map }))),
+        owner("Deployment", "foreign", volume(json!({ "configMap": { "name": "plain" } }))),
+        owner("Job", "job", volume(json!({ "configMap": map }))),
+        owner("Thing", "thing", json!({})),
+    ];
+    owners[0]["metadata"]["namespace"] = "default".into();
+    owners[1]["spec"]["template"]["metadata"]["annotations"] = json!({ "own": "stays" });
+    owners[4]["metadata"]["namespace"] = "other".into();
+    owners[7]["spec"]["template"] = "text".into();
+    for (number, owner) in owners.iter().enumerate() {
+        let escaped = owner.to_string().replace('\u{7f}', "\\u007f").replace('\u{85}', "\\u0085");
+        team.write(&format!("app/sites/one/{number}.json"), escaped);
+    }
+    team.write("app/sites/one/map.yaml", config_map("'map-${SITE}'", "a: '${WORD}', b: same"));
+    team.write("app/sites/one/plain.yaml", secret("plain", "sesame"));
+    team.write("app/sites/one/sealed.yaml", key.encrypt(&secret("sealed", "sesame")));
+    team.write("app/sites/two/map.yaml", config_map("map", "a: b"));
+}
+
+#[test]
+fn only_the_pods_that_use_a_changed_object_get_another_checksum() {
+    let Some((team, key)) = Team::new().zip(Key::new()) else { return };
+    for syntax in ["Plain", "Flux"] {
+        write_application(&team, &key);
+        let build = |restarts: bool| {
+            let chart = json!({ "variants": "sites/*", "variableSyntax": syntax });
+            team.name("app", "app", json!({ "chart": chart, "decryption": {}, "restartOnConfig": restarts }));
+            team.build().0.remove(0)
+        };
+        let render = |built: &Value, variant: &str, word: &str| {
+            let (variables, solar) =
+                (json!({ "SITE": "kiel", "WORD": word }), json!({ "namespace": "flux", "source": "app" }));
+            team.render(built, &json!({ "variant": variant, "variables": variables, "solar": solar }))
+                .unwrap()
+        };
+        let (without, built) = (build(false), build(true));
+        let mut objects = render(&built, "one", "a");
+        let mut earlier = take_checksums(&mut objects);
+        assert_eq!(Vec::from_iter(earlier.keys()), ["from", "init", "projected", "volume"]);
+        assert_eq!(objects, render(&without, "one", "a"));
+        assert_eq!(render(&built, "two", "a"), render(&without, "two", "a"));
+
+        let mut restarted = |built: &Value| {
+            let before = std::mem::replace(&mut earlier, take_checksums(&mut render(built, "one", "b")));
+            before.into_iter().filter(|(name, it)| earlier[name] != *it).map(|it| it.0).collect::<Vec<_>>()
+        };
+        assert_eq!(restarted(&built), ["from", "projected"]);
+        team.write(
+            "app/sites/one/map.yaml",
+            config_map("'map-${SITE}'", "b: same, a: '${WORD}'") + "\n# why",
+        );
+        team.replace("app/sites/one/plain.yaml", "  name:", "  labels: {a: b}\n  name:");
+        assert_eq!(restarted(&build(true)), [""; 0]);
+        team.replace("app/sites/one/plain.yaml", "sesame", "other");
+        team.write("app/sites/one/sealed.yaml", key.encrypt(&secret("sealed", "other")));
+        assert_eq!(restarted(&build(true)), ["init", "volume"]);
+    }
+}
+
+#[test]
+fn the_field_leaves_the_output_and_only_changes_a_folder_with_pods_and_configuration() {
+    let Some(team) = Team::new() else { return };
+    team.chart("chart", "shop", "");
+    for folder in ["app", "bare", "chart/templates"] {
+        team.write(&format!("{folder}/map.yaml"), config_map("map", "a: b"));
+    }
+    team.write("app/web.json", owner("Deployment", "web", json!({})).to_string());
+    let write = |field: Option<Value>| {
+        let with = |mut spec: Value| {
+            spec.as_object_mut().unwrap().extend(field.clone().map(|it| ("restartOnConfig".to_owned(), it)));
+            spec
+        };
+        for folder in ["app", "bare", "chart"] {
+            team.name(folder, folder, with(json!({})));
+        }
+        let published = json!({ "chart": { "url": "oci://registry.example/web", "version": "1.0.0" } });
+        team.write("fleet/published.yaml", release("published", with(published)));
+        team.write(
+            "fleet/version.yaml",
+            release("version", with(json!({ "componentVersionRef": { "name": "a" } }))),
+        );
+    };
+    let build = |field: Option<Value>| {
+        write(field);
+        team.build().0
+    };
+    let (without, with) = (build(None), build(Some(json!(true))));
+    assert_ne!(version(&with[0]), version(&without[0]));
+    assert_eq!((with.len(), &with[1..], with[0]["spec"].get("restartOnConfig")), (5, &without[1..], None));
+    for off in [json!(false), Value::Null] {
+        assert_eq!(build(Some(off)), without);
+    }
+    write(Some(json!("true")));
+    let said = text(&team.try_build(&["-R", "-f", "fleet"]).stderr);
+    assert!(said.contains("Release fleet/published: spec.restartOnConfig must be true or false"), "{said}");
+}
