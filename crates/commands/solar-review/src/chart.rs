@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use component_model::ChartMetadata;
 use serde_json::Value;
+use solar_render::folder::CHECKSUM_ANNOTATION;
 
+use crate::configuration::Remedy;
 use crate::objects::Key;
 use crate::{Address, edited, listed};
 
@@ -51,6 +53,8 @@ pub struct Chart {
     pub(crate) may_have_crds: bool,
     /// All objects that it can render, if its files [list](listed::objects) them. Then it has no random fields either.
     pub(crate) listed: Option<Vec<Key>>,
+    /// What to do if its Pods do not restart with their configuration.
+    pub(crate) remedy: Remedy,
     /// For a chart of `build` with variants, the file of each.
     variants: BTreeMap<String, String>,
 }
@@ -82,6 +86,13 @@ impl Chart {
             templates.iter().flat_map(|it| actions(it)).filter(|it| it.contains(".Chart.Version"));
         let minds_digest = versions.any(|it| !it.contains("replace \"+\"") || title.len() > MAX_SHORT_TITLE);
         let has_packed_subchart = files.keys().any(|path| path.rsplit('.').next() == Some("tgz"));
+        let remedy = if !files.contains_key("folder.json") {
+            Remedy::Checksum
+        } else if templates.iter().any(|it| it.contains(CHECKSUM_ANNOTATION)) {
+            Remedy::Patch
+        } else {
+            Remedy::Field
+        };
         Ok(Self {
             title,
             with_next_revision: calls("Revision").then(|| edited::with_next_revision(&files)).flatten(),
@@ -93,6 +104,7 @@ impl Chart {
             has_remote_schema,
             may_have_crds: has_packed_subchart
                 || files.keys().any(|path| path.split('/').any(|it| it == "crds")),
+            remedy,
             listed: listed::objects(&files),
             variants: folder
                 .and_then(|mut it| serde_json::from_value(it["variants"].take()).ok())

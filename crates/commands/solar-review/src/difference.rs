@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::Serialize;
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
+use solar_render::folder::CHECKSUM_ANNOTATION;
 
 use crate::objects::{Key, Object, Objects, RANDOM, Role};
 use crate::{claims, danger, generated};
@@ -193,13 +194,27 @@ fn effect(before: Option<&Object>, after: Option<&Object>, replaces_crds: bool) 
     }
 }
 
-/// Replaces the data of a Secret, so that it only shows which keys differ from those of `other`.
-fn hide(secret: &mut Value, other: Option<&Value>, if_changed: &str) {
-    let hidden = |value: &Value, counterpart: Option<&Value>| match counterpart {
+/// Returns what is shown for `value`: only whether it differs from its `counterpart`.
+fn hidden(value: &Value, counterpart: Option<&Value>, if_changed: &str) -> Value {
+    match counterpart {
         _ if value == RANDOM => Value::from(RANDOM),
         Some(counterpart) if counterpart != value => if_changed.into(),
         _ => "<hidden>".into(),
-    };
+    }
+}
+
+/// Replaces the checksum of `restartOnConfig`. A reader could test guessed passwords against it, and it would set Targets with
+/// the same change apart.
+fn hide_checksum(object: &mut Value, other: Option<&Value>, if_changed: &str) {
+    let path = format!("/spec/template/metadata/annotations/{}", CHECKSUM_ANNOTATION.replace('/', "~1"));
+    if let Some(value) = object.pointer_mut(&path) {
+        *value = hidden(value, other.and_then(|it| it.pointer(&path)), if_changed);
+    }
+}
+
+/// Replaces the data of a Secret, so that it only shows which keys differ from those of `other`.
+fn hide(secret: &mut Value, other: Option<&Value>, if_changed: &str) {
+    let hidden = |value: &Value, counterpart: Option<&Value>| hidden(value, counterpart, if_changed);
     for field in ["data", "stringData"] {
         let counterpart = other.and_then(|it| it.get(field));
         match secret.get_mut(field) {
@@ -225,6 +240,7 @@ fn hunks(key: &Key, before: Option<&Object>, after: Option<&Object>) -> Vec<Hunk
         if key.is_secret() {
             hide(&mut value, other.map(|it| &it.value), if_changed);
         }
+        hide_checksum(&mut value, other.map(|it| &it.value), if_changed);
         // A folded line would change as a whole when a word is added.
         let options = serde_saphyr::ser_options! { folded_wrap_chars: 1 << 30, min_fold_chars: 1 << 30 };
         serde_saphyr::to_string_with_options(&value, options).unwrap_or_else(|_| format!("{value:#}\n"))

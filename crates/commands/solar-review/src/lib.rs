@@ -6,6 +6,7 @@
 
 mod chart;
 mod claims;
+mod configuration;
 mod danger;
 mod difference;
 mod edited;

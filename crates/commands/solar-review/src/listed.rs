@@ -25,6 +25,8 @@ static TEMPLATES: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
 ///
 /// Returns `None` unless the chart has nothing else, always renders the same for the same values, and has no folder `crds`.
 pub(crate) fn objects(files: &Files) -> Option<Vec<Key>> {
+    let mut files = files.contains_key("folder.json").then(|| files.clone())?;
+    folder::remove_checksums(&mut files);
     let is_usual = |path: &String| {
         ["Chart.yaml", "folder.json", "strings.json", TEMPLATE].contains(&path.as_str())
             || path.starts_with("objects/")
@@ -73,6 +75,10 @@ mod tests {
         };
         assert_eq!(names(&chart("Secret")), Some(["a".to_owned(), "b".to_owned()].into()));
         assert_eq!(names(&chart("${KIND}")), None);
+        let mut with_checksums = chart("containers");
+        folder::add_checksums(&mut with_checksums);
+        assert_ne!(with_checksums, chart("containers"));
+        assert_eq!(names(&with_checksums), names(&chart("Secret")));
         for path in [TEMPLATE, "templates/more.yaml", "crds/a.yaml", "charts/a.tgz"] {
             let mut files = chart("Secret");
             files.insert(path.to_owned(), b"{{ randAlpha 5 }}".to_vec());

@@ -10,6 +10,7 @@ use solar_api::{CrdPolicy, ValuesReference};
 use tokio::sync::Semaphore;
 
 use crate::claims::Claims;
+use crate::configuration::{self, Remedy};
 use crate::faults::{self, Circumstances};
 use crate::gains::Gains;
 use crate::helm::Helm;
@@ -275,6 +276,11 @@ impl Reviewer<'_> {
         if let Some((new, settings)) = new.zip(settings) {
             faults.warnings.extend(secrets::untried(&objects, new, &settings.helm));
         }
+        let remedy = match earlier.zip(settings) {
+            Some((earlier, settings)) if earlier.helm.patches != settings.helm.patches => Remedy::Patch,
+            _ => chart_after.map_or(Remedy::Checksum, |it| it.remedy),
+        };
+        let untried = old.zip(new).map(|(old, new)| configuration::untried(old, new, remedy));
         let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);
         let left_behind = settings.filter(|it| gains_kept && !it.helm.take_ownership).map(|_| LEFT_BEHIND);
         let of_chart = chart_after.iter().flat_map(|it| it.unseen.iter().copied());
@@ -282,6 +288,7 @@ impl Reviewer<'_> {
             charts: [chart_before, chart_after].map(|it| Some(it?.title.clone())),
             objects,
             faults,
+            untried: untried.unwrap_or_default(),
             random: random.collect(),
             has_secret: [old, new].into_iter().flatten().flat_map(Objects::keys).any(Key::is_secret),
             unseen: of_chart.chain(values_from).chain(left_behind).collect(),

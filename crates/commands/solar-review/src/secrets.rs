@@ -7,7 +7,7 @@ use solar_api::{HealthCheck, HelmSettings};
 use solar_render::folder::encrypted_secret;
 
 use crate::objects::{self, Object, Objects};
-use crate::{Effect, ObjectChange, upgrade};
+use crate::{Effect, ObjectChange, configuration, upgrade};
 
 /// The fields in the metadata of SOPS that change with each edit, or say nothing about the keys.
 const NOISE: [&str; 5] = ["created_at", "enc", "lastmodified", "mac", "version"];
@@ -64,7 +64,11 @@ pub(crate) fn mark_new_owners(changes: &mut [ObjectChange], old: &Objects, new: 
 pub(crate) fn untried(changes: &[ObjectChange], new: &Objects, helm: &HelmSettings) -> BTreeSet<String> {
     let mut warnings = BTreeSet::new();
     let is_secret = |it: &ObjectChange| it.group.is_empty() && it.kind == "Secret";
-    if changes.iter().all(is_secret) && changes.iter().any(|it| it.action == Effect::Change) {
+    // The Pods of this workload have a warning of their own. Those of other workloads are not known.
+    let is_for_others = |it: &ObjectChange| {
+        it.action == Effect::Change && !configuration::uses_secret(new, &it.namespace, &it.name)
+    };
+    if changes.iter().all(is_secret) && changes.iter().any(is_for_others) {
         warnings.insert(
             "only Secrets change, so no Pod restarts and tries them, and a wrong password passes all stages. Change an annotation \
              of the Pods with them"

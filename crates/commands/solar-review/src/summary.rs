@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 use solar_core::reporting::wording::counted;
+use solar_explain::escape;
 
 use crate::shared::Shared;
 use crate::{Effect, Faults, Job, ObjectChange, Stage};
@@ -15,6 +16,8 @@ pub(crate) struct Comparison {
     pub charts: [Option<String>; 2],
     pub objects: Vec<ObjectChange>,
     pub faults: Faults,
+    /// A sentence for each changed ConfigMap and Secret whose Pods do not restart.
+    pub untried: BTreeSet<String>,
     pub random: BTreeSet<String>,
     pub unseen: BTreeSet<&'static str>,
     pub has_secret: bool,
@@ -104,6 +107,8 @@ pub struct Group {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unseen: BTreeSet<&'static str>,
     #[serde(skip)]
+    untried: BTreeSet<String>,
+    #[serde(skip)]
     has_secret: bool,
 }
 
@@ -132,6 +137,7 @@ impl Group {
                 charts: [chart_before, chart_after],
                 objects,
                 faults,
+                untried,
                 random,
                 unseen,
                 has_secret,
@@ -142,6 +148,8 @@ impl Group {
                 faults,
                 random,
                 unseen,
+                // Without stages, no Target would try the change before the others anyway.
+                untried: if group.stages.is_empty() { BTreeSet::new() } else { untried },
                 has_secret,
                 ..group
             },
@@ -186,6 +194,7 @@ pub(crate) fn join(parts: Vec<Part<'_>>) -> Vec<Part<'_>> {
         if let (JobResult::Compared(own), JobResult::Compared(other)) = (&mut alike.finding, part.finding) {
             own.faults.warnings.extend(other.faults.warnings);
             own.faults.doubts.extend(other.faults.doubts);
+            own.untried.extend(other.untried);
             own.random.extend(other.random);
             own.unseen.extend(other.unseen);
             own.has_secret |= other.has_secret;
@@ -280,7 +289,8 @@ impl Review {
         objects.filter_map(sentence).collect()
     }
 
-    /// Returns a sentence for each Release whose objects change in later stages, but not in the first one.
+    /// Returns a sentence for each Release whose objects change in later stages, but not in the first one, and for
+    /// configuration that no Pod tries.
     pub fn idle_canaries(&self) -> Vec<String> {
         let mut earliest: BTreeMap<&str, &Stage> = BTreeMap::new();
         for group in self.groups.iter().filter(|it| it.may_change()) {
@@ -295,6 +305,8 @@ impl Review {
                 stage.number, stage.name
             )
         };
-        earliest.into_iter().filter(|(_, stage)| stage.number > 1).map(sentence).collect()
+        let idle = earliest.into_iter().filter(|(_, stage)| stage.number > 1).map(sentence);
+        let untried = self.once_for_each_release(|it| it.untried.clone());
+        idle.chain(untried.iter().map(|it| escape::line(it))).collect()
     }
 }

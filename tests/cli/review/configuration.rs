@@ -1,0 +1,65 @@
+//! A plan names the configuration that no Pod tries.
+
+use serde_json::json;
+use test_support::repository::config_map;
+
+use super::{chart, fleet, name, plan, stages};
+
+const DEPLOYMENT: &str = "
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec: {containers: [{name: main, image: images.example/web:1, envFrom: [{configMapRef: {name: settings}}, {secretRef: {name: db}}]}]}
+";
+const UNTRIED: &str = "ConfigMap settings changes, but the Pods of Deployment web do not restart";
+const FLAGS: &str = "--render --fail-on canary";
+
+#[test]
+fn a_changed_setting_of_a_chart_is_untried_if_the_release_has_stages() {
+    let Some(repository) = fleet() else { return };
+    chart(&repository, &format!("{}\n---{DEPLOYMENT}", config_map("settings", "a: first")));
+    name(&repository, "web", json!({ "rollout": stages(), "restartOnConfig": true }));
+    name(&repository, "unstaged", json!({}));
+    repository.commit("Begin");
+    repository.replace("app/templates/map.yaml", "first", "second");
+    plan(&repository, FLAGS)
+        .is(1, &["warning: Release fleet/web on 3 Targets", UNTRIED, "a checksum of it in the chart"])
+        .lacks("warning: Release fleet/unstaged");
+}
+
+#[test]
+fn the_checksum_of_a_folder_is_hidden_and_covers_all_but_patches() {
+    let Some(repository) = fleet() else { return };
+    repository.write("app/map.yaml", config_map("settings", "a: first"));
+    repository.write(
+        "app/db.yaml",
+        "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: 'sesame-${SITE}'}}",
+    );
+    repository.write("app/web.yaml", DEPLOYMENT);
+    let mut spec =
+        json!({ "rollout": stages(), "valuesFromTarget": [{ "from": "name", "to": "variables.SITE" }] });
+    name(&repository, "web", spec.clone());
+    repository.commit("Begin");
+    repository.replace("app/map.yaml", "first", "second");
+    plan(&repository, FLAGS).is(1, &[UNTRIED, "Set spec.restartOnConfig to true"]);
+
+    spec["restartOnConfig"] = true.into();
+    name(&repository, "web", spec.clone());
+    plan(&repository, FLAGS).is(0, &["config-checksum: <hidden>"]);
+    repository.commit("Restart");
+    repository.replace("app/db.yaml", "sesame", "other");
+    plan(&repository, FLAGS).is(0, &["config-checksum: <hidden, new>"]).lacks("no Pod restarts");
+    assert_eq!(
+        plan(&repository, "--render -o json").groups(),
+        ["a, b, canary: change Deployment web, change Secret db"]
+    );
+    repository.commit("Change the password");
+
+    spec["helm"] = json!({ "patches": [{ "patch": config_map("settings", "a: third") }] });
+    name(&repository, "web", spec);
+    plan(&repository, FLAGS).is(1, &[UNTRIED, "No checksum covers spec.helm.patches"]);
+}
