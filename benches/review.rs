@@ -1,9 +1,9 @@
 //! The time and the memory of `plan` without a cluster, for a change to one of 50 Releases. The argument is the number of
-//! Targets, 1,000 by default. It needs `make tools`. If `BASELINE` names another build of the program, the two take turns.
+//! Targets, 1,000 by default. The last rows repeat the first with the stages in a defaults.yaml. It needs `make tools`. If `BASELINE` names another build of the program, the two take turns.
 //! Prints figures and asserts nothing about them.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement on the machine's clock")]
 
-use std::ffi::OsStr;
+use std::ffi::{OsStr, OsString};
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -19,7 +19,8 @@ fn main() {
     let (Some(repository), Some(helm)) = (Repository::new(), test_bed::tool("helm")) else {
         return println!("review: skipped, because Helm or kustomize is missing. Run `make tools`");
     };
-    write_fleet(&repository, count);
+    write_targets(&repository, count);
+    write_releases(&repository, false);
     repository.commit("Begin");
     repository.replace("apps/app-0/map.yaml", "text: a", "text: b");
 
@@ -34,7 +35,9 @@ fn main() {
     println!("{count} Targets with {RELEASES} Releases each, of which one changes; medians of {ROUNDS} runs");
     let baseline = std::env::var_os("BASELINE").map(|program| ("baseline", program));
     let builds: Vec<_> = baseline.into_iter().chain([("this build", "solar-controller".into())]).collect();
-    let row = |title: &str, flags: &[&str]| {
+    // The baseline may not know defaults.
+    let (all, own) = (&builds[..], &builds[builds.len() - 1..]);
+    let row = |title: &str, flags: &[&str], builds: &[(&str, OsString)]| {
         let mut runs = vec![Vec::new(); builds.len()];
         for _ in 0..ROUNDS {
             for ((_, program), runs) in builds.iter().zip(&mut runs) {
@@ -50,17 +53,23 @@ fn main() {
             println!("{title:<30}{build:<11}{took:>6.2} s{peak:>5} MiB{calls:>4} calls of Helm");
         }
     };
-    row("plan", &[]);
-    row("plan --render", &["--render"]);
+    row("plan", &[], all);
+    row("plan --render", &["--render"], all);
     repository.write("apps/app-0/new.yaml", config_map("new", "text: a"));
-    row("plan --render, a new object", &["--render"]);
+    row("plan --render, a new object", &["--render"], all);
     let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: new}\n";
     repository.write("apps/app-0/new.yaml", role);
-    row("the same without a namespace", &["--render"]);
+    row("the same without a namespace", &["--render"], all);
+
+    std::fs::remove_file(repository.root.join("apps/app-0/new.yaml")).unwrap();
+    write_releases(&repository, true);
+    repository.commit("Move the stages to the defaults");
+    repository.replace("apps/app-0/map.yaml", "text: a", "text: b");
+    row("plan with defaults", &[], own);
+    row("plan --render with defaults", &["--render"], own);
 }
 
-/// Half of the Releases take a value from each Target. All have an override and stages.
-fn write_fleet(repository: &Repository, count: usize) {
+fn write_targets(repository: &Repository, count: usize) {
     let registry = json!({ "hostname": "registry.example", "solarSecretRef": { "name": "push" } });
     repository.write("fleet/registry.yaml", object("Registry", "charts", registry));
     for number in 0..count {
@@ -70,7 +79,15 @@ fn write_fleet(repository: &Repository, count: usize) {
         target["metadata"]["labels"] = json!({ "ring": if number % 100 == 0 { "canary" } else { "prod" } });
         repository.write(&format!("fleet/targets/{number}.yaml"), serde_saphyr::to_string(&target).unwrap());
     }
+}
+
+/// Half of the Releases take a value from each Target. All have an override and stages.
+fn write_releases(repository: &Repository, has_defaults: bool) {
     let canary = json!({ "matchLabels": { "ring": "canary" } });
+    let rollout = json!({ "stages": [{ "name": "canary", "targetSelector": canary }] });
+    if has_defaults {
+        repository.defaults("fleet", &json!({ "rollout": rollout }));
+    }
     for number in 0..RELEASES {
         let name = format!("app-{number}");
         repository.write(&format!("apps/{name}/map.yaml"), config_map(&name, "text: a, site: '${SITE}'"));
@@ -80,8 +97,10 @@ fn write_fleet(repository: &Repository, count: usize) {
             "targetNamespace": name,
             "overrides": [{ "targetSelector": canary, "values": { "variables": { "SITE": "canary" } } }],
             "values": { "variables": { "SITE": "any" } },
-            "rollout": { "stages": [{ "name": "canary", "targetSelector": canary }] },
         });
+        if !has_defaults {
+            spec["rollout"] = rollout.clone();
+        }
         if number % 2 == 0 {
             spec["valuesFromTarget"] = json!([{ "from": "userdata.site", "to": "variables.SITE" }]);
         }

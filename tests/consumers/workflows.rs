@@ -1,10 +1,10 @@
-//! The commands of the workflows in the manual, on the example repository and with a real API server.
+//! The commands of the workflows that `init` writes, on the example repository and with a real API server.
 
 use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 use test_support::fixtures::HOST;
-use test_support::repository::Repository;
+use test_support::repository::{Repository, object};
 
 use crate::consumers::story::Story;
 
@@ -34,19 +34,18 @@ impl Runner {
     /// The example and its workflow get `namespace` in place of `fleet`.
     fn new(file: &str, namespace: &'static str) -> Option<Self> {
         test_bed::tool("jq")?;
-        let (story, repository) = (Story::modelled(namespace)?, Repository::example()?);
+        let (story, repository) = (Story::modelled(namespace)?, Repository::example_releases()?);
         story.edit("Target", "edge", json!({ "userdata": { "site": "munich" } }));
         story.controller.start();
         let text = std::fs::read_to_string(repository.root.join(file)).unwrap();
-        assert!(
-            include_str!("../../docs/guides/pipelines.md").contains(&format!("```yaml\n{text}```")),
-            "{file} is not in the manual"
-        );
-
-        repository.output(
-            "sh",
-            &["-c", &format!("sed -i 's/namespace: fleet/namespace: {namespace}/' fleet/* targets.yaml")],
-        );
+        // The Registry and the only Target are those of the story. That Target has no cluster to prove a first installation.
+        let registry = json!({ "hostname": HOST, "plainHTTP": true, "solarSecretRef": { "name": "push" } });
+        let target = json!({ "renderRegistryRef": { "name": "charts" }, "userdata": { "site": "munich" } });
+        repository.write("fleet/registry.yaml", object("Registry", "charts", registry));
+        repository.write("fleet/edge.yaml", object("Target", "edge", target));
+        repository.replace("fleet/defaults.yaml", "undoAfter: 5m", "firstInstall: AtOnce");
+        let rename = format!(r#"sed -Ei 's/(namespace"?: ?"?)fleet/\1{namespace}/' fleet/*"#);
+        repository.output("sh", &["-c", &rename]);
         repository.commit("Move");
         repository.git(&["remote", "add", "origin", repository.root.to_str().unwrap()]);
         let text = text
@@ -144,9 +143,9 @@ fn a_change_is_reviewed_applied_and_followed(runner: &Runner, namespace: &str, c
 
     runner.set_comments(&[(1, "Coverage"), (2, MARKER)]);
     let (code, comment) = runner.propose(|it| it.replace("applications/shop/values.yaml", "1.4", "1.5"));
-    let start = format!("{create}\n{MARKER}\n### Plan: 3 Targets: 3 to upgrade");
+    let start = format!("{create}\n{MARKER}\n### Plan: 1 Target: 1 to upgrade");
     assert!(code == Some(0) && comment.starts_with(&start) && comment.contains("shop:1.5"), "{comment}");
-    runner.merge("1 changed, 2 unchanged");
+    runner.merge("1 changed, 4 unchanged");
     // The Target has no cluster, so the job warns until a person lets the rollout go on without it.
     runner.story.until_condition("Release", "shop", "RolledOut", "BudgetExceeded");
     runner.follow("0s", if namespace == "github" { 0 } else { 3 }, "has no TargetReport");
@@ -169,7 +168,7 @@ fn a_change_is_reviewed_applied_and_followed(runner: &Runner, namespace: &str, c
         "{comment}"
     );
     runner.story.kubectl(&["get", "release/policies"]);
-    runner.merge("2 unchanged, 1 pruned");
+    runner.merge("4 unchanged, 1 pruned");
     runner.story.kubectl(&["wait", "--for=delete", "--timeout=2m", "release/policies"]);
     runner.story.kubectl(&["get", "release/by-hand", "release/banner"]);
 

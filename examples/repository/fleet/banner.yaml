@@ -3,7 +3,6 @@ apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Release
 metadata: {name: banner, namespace: fleet}
 spec:
-  defaults: Safe
   chart: {url: "file://../applications/banner", variants: overlays/*}
   targetSelector: {}
   targetNamespace: banner

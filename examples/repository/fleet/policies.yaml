@@ -3,7 +3,6 @@ apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Release
 metadata: {name: policies, namespace: fleet}
 spec:
-  defaults: Safe
   chart: {url: "file://../applications/policies"}
   targetSelector: {}
   targetNamespace: shop

@@ -40,8 +40,7 @@ fn manifests_arrive_as_they_are_written_and_helm_keeps_their_namespaces() {
 
 #[test]
 fn each_variant_gives_the_objects_of_kustomize_and_an_unknown_one_the_default_or_the_list() {
-    let Some(team) = Repository::example().map(Team::with) else { return };
-    team.output("rm", &["targets.yaml"]);
+    let Some(team) = Repository::example_releases().map(Team::with) else { return };
     // This file lies outside the Release's folder, but inside the folder of -f.
     team.write("shared/extra.yaml", config_map("extra", ""));
     team.write(
@@ -126,7 +125,7 @@ fn a_variable_stays_text_and_a_listed_one_needs_a_value() {
 
 #[test]
 fn kubectl_stands_in_for_a_missing_kustomize() {
-    let Some(team) = Repository::example().map(Team::with) else { return };
+    let Some(team) = Repository::example_releases().map(Team::with) else { return };
     let expected = team.build().0.remove(0);
     for program in ["kubectl", "git", "solar-controller"] {
         team.link(

@@ -62,7 +62,7 @@ fn other_objects_pass_through_so_that_kubectl_reads_the_same() {
 
 #[test]
 fn a_release_records_its_commit_without_credentials() {
-    let Some(team) = Repository::example().map(Team::with) else { return };
+    let Some(team) = Repository::example_releases().map(Team::with) else { return };
     team.git(&["remote", "add", "origin", "https://ci:sesame@git.example/team/fleet.git"]);
     let commit = team.commit("Say \"hello\": #1\n\nA body.");
     let recorded = || {
@@ -77,7 +77,7 @@ fn a_release_records_its_commit_without_credentials() {
 
 #[test]
 fn a_folder_gets_one_file_for_each_object_and_loses_one_only_with_prune() {
-    let Some(team) = Repository::example().map(Team::with) else { return };
+    let Some(team) = Repository::example_releases().map(Team::with) else { return };
     let build =
         |more: &[&str]| team.build_with(&[&["-R", "-f", "fleet", "--output", "fleet/out"], more].concat());
     team.write("fleet/out/README.md", "mine");

@@ -13,7 +13,7 @@ fn plan(team: &Team, path: &str) -> (Option<i32>, String) {
 
 #[test]
 fn a_plan_builds_the_folders_and_refuses_a_rename_that_would_uninstall() {
-    let Some(team) = Repository::example().map(Team::with) else { return };
+    let Some(team) = Repository::example_releases().map(Team::with) else { return };
     let (code, said) = plan(&team, "fleet");
     assert!(code == Some(1) && said.contains("Install banner (Release fleet/banner) on 4 Targets"), "{said}");
     team.deliver();
@@ -64,7 +64,7 @@ fn a_plan_builds_the_folders_and_refuses_a_rename_that_would_uninstall() {
 
 #[test]
 fn a_plan_says_that_the_data_that_picks_a_variant_bypasses_the_stages() {
-    let Some(team) = Repository::example().map(Team::with) else { return };
+    let Some(team) = Repository::example_releases().map(Team::with) else { return };
     team.replace("fleet/banner.yaml", "spec:\n", "spec:\n  rollout: {stages: [{name: all}]}\n");
     team.deliver();
     team.kubectl(&["wait", "--for=jsonpath={.status.targets.installed}=4", "--timeout=2m", "release/banner"]);

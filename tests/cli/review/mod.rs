@@ -1,6 +1,8 @@
 //! `plan` without a cluster, and `--render`, with the real git, Helm and kustomize.
 
 mod bad_input;
+mod configuration;
+mod defaults;
 mod faults;
 mod objects;
 mod registries;

@@ -108,10 +108,7 @@ fn a_new_object_only_has_the_neighbours_rendered_that_may_have_it() {
 #[test]
 fn an_overlay_changes_its_own_targets_and_a_missing_variant_is_an_error() {
     let Some(repository) = Repository::example() else { return };
-    let rendered =
-        |flags: &str| plan(&repository, &format!("--targets targets.yaml --render --sample 1 {flags}"));
-    repository.replace("fleet/banner.yaml", "spec:\n", "spec:\n  rollout: {stages: [{name: lab, targetSelector: {matchExpressions: [{key: ring, operator: DoesNotExist}]}}]}\n");
-    repository.commit("Add stages");
+    let rendered = |flags: &str| plan(&repository, &format!("--render --sample 1 {flags}"));
     repository.replace("applications/banner/overlays/hamburg/kustomization.yaml", "Moin", "Moin moin");
     assert_eq!(rendered("-o json").groups(), ["edge-2, lab: ", "edge-1: change ConfigMap banner"]);
     rendered("--fail-on canary").is(1, &["changes no object in its first stage"]);

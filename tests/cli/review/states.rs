@@ -138,9 +138,11 @@ fn profiles_and_bindings_in_files_bind_and_unbind() {
 #[test]
 fn targets_come_from_a_file_and_without_any_nothing_is_called_unchanged() {
     let Some(repository) = Repository::example() else { return };
+    repository.output("mv", &["fleet/targets", "fleet/platform", ".."]);
+    repository.commit("Leave out the Targets");
     repository.output("rm", &["fleet/policies.yaml"]);
     plan(&repository, "--fail-on uninstall").is(2, &["no Target", "--targets"]).lacks("No workload");
-    plan(&repository, "--targets targets.yaml")
+    plan(&repository, "--targets ../targets --targets ../platform")
         .is(1, &["UNINSTALL policies (Release fleet/policies) from 3 Targets"]);
 
     // Without its Registry, and with what the server adds.

@@ -195,3 +195,48 @@ fn wait_outlasts_a_restart_of_the_api_server_and_of_the_controller() {
     assert!(job.process.ended().is_none(), "{}", job.said());
     team.report_during(job).gives(0, &["web"]).omits("not confirmed");
 }
+
+#[test]
+fn a_freeze_is_green_holds_changes_and_its_thaw_keeps_the_pause_of_a_command() {
+    let Some(team) = Team::new("freeze") else { return };
+    let _controller = team.controller();
+    let set_freeze = |paused: bool| {
+        let spec = json!({ "rollout": { "paused": paused, "stages": [{ "name": "all" }] } });
+        team.repository.defaults("fleet", &spec);
+    };
+    let edit = |name: &str, more: &str| team.release(name, &format!("targetSelector: {{}}, {more}"));
+    let wait = || team.report_during(team.start("wait --timeout 100s"));
+    let is_paused = |name: &str| team.spec(name)["rollout"]["paused"] == true;
+    set_freeze(false);
+    edit("web", "");
+    team.merge().writes(&["web"]);
+    wait().gives(0, &["web"]);
+    for name in ["before", "during"] {
+        team.release(name, "");
+    }
+    team.merge().gives(0, &["2 created"]);
+    team.run("rollout pause before").gives(0, &[]);
+
+    set_freeze(true);
+    team.apply("").is_refused(&["uncommitted"]);
+    team.repository.commit("Freeze");
+    team.apply("--wait --timeout 100s").gives(0, &["3 changed"]);
+    edit("web", "values: {a: 1}");
+    team.merge().writes(&["web"]);
+    team.rollout();
+    team.run("wait --timeout 5s").gives(3, &["Paused"]).omits("skip");
+    team.run("rollout pause during").gives(0, &[]);
+
+    team.remove("defaults");
+    team.merge().is_refused(&["its rollout is paused"]);
+    set_freeze(false);
+    team.merge().gives(0, &["3 changed"]).omits("overwritten").omits("warning");
+    assert_eq!(["before", "during", "web"].map(is_paused), [true, true, false]);
+    wait().gives(0, &["web", "1 installed"]);
+
+    // A new freeze stops a change, but not the fix that opts out of it.
+    set_freeze(true);
+    edit("web", "values: {a: 2}, rollout: {paused: false}");
+    team.merge().gives(0, &["does not stop Release web"]);
+    wait().gives(0, &["web", "1 installed"]);
+}

@@ -57,6 +57,20 @@ impl Repository {
         Some(repository)
     }
 
+    /// Like [`Self::example`], for a management cluster that has its own Targets and Registry.
+    pub fn example_releases() -> Option<Self> {
+        let repository = Self::example()?;
+        repository.output("rm", &["-r", "fleet/targets", "fleet/platform"]);
+        repository.commit("Leave out the Targets");
+        Some(repository)
+    }
+
+    /// Writes the file of defaults into `folder`.
+    pub fn defaults(&self, folder: &str, spec: &Value) {
+        let defaults = json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": "ReleaseDefaults", "spec": spec });
+        self.write(&format!("{folder}/defaults.yaml"), defaults.to_string());
+    }
+
     /// Returns a command in the checkout, without the settings of the user.
     pub fn command(&self, program: &str) -> Command {
         let mut command = Command::new(program);

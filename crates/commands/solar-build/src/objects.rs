@@ -70,6 +70,7 @@ pub(crate) fn in_folder(
         match text.and_then(|text| solar_input::written_objects(&text)) {
             // A Release may lie in the folder that it names, as fleet.yaml does.
             Ok(objects) if objects.iter().any(release::needs_build) => {}
+            Ok(objects) if objects.iter().any(crate::defaults::has_kind) => {}
             Ok(objects) => {
                 context.note_use(&file.real);
                 found.extend(objects.into_iter().map(|object| (shown.clone(), object)));
