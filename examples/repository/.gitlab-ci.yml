@@ -1,6 +1,8 @@
 default:
   image: registry.example.com/platform/fleet-tools:1
 variables: {GIT_DEPTH: "0"}
+# GitLab would cancel a pipeline whose `apply` has not started, and nothing would follow that commit.
+workflow: {auto_cancel: {on_new_commit: none}}
 plan:
   stage: test
   rules:
@@ -11,8 +13,8 @@ plan:
     # The first variable is only set if HEAD is a merged result.
     - |
       solar-controller plan --from-git "${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}" \
-        -R -f fleet/ -n fleet --targets targets.yaml \
-        --server-side --render -o markdown --fail-on uninstall,hold,danger,doubt > plan.md
+        -R -f fleet/ -n fleet \
+        --server-side --render -o markdown --fail-on uninstall,hold,bypass,danger,doubt > plan.md
   after_script:
     - |
       api() { curl "$CI_API_V4_URL/$1" "${@:2}" -fsS -H "Authorization: Bearer $GITLAB_TOKEN"; }

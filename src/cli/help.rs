@@ -28,7 +28,10 @@ const GROUPS: [(&str, &[&str]); 5] = [
             "import",
         ],
     ),
-    ("For operators of the controller", &["run", "doctor", "crds", "debug", "accept-restore", "render"]),
+    (
+        "For operators of the controller",
+        &["init", "run", "doctor", "crds", "debug", "accept-restore", "render"],
+    ),
 ];
 
 const ELECTION: &str = "Leader election";
@@ -144,6 +147,7 @@ const EXAMPLES: &[&str] = &[
     "package push web fleet/web-v1 --wait",
     "connect fleet/edge-1 --cluster-context edge-1 --label ring=canary --output fleet/targets",
     "convert --context test --context prod --repository https://git.example.com/platform=. --output fleet/",
+    "init --registry registry.example.com/fleet --pull-config ~/pull.json --image registry.example.com/solar-controller:0.1.0",
     "bootstrap fleet/edge-1",
     "agent-account fleet/edge-1",
     "agent-release --agent-image IMAGE --output-dir fleet/agent",

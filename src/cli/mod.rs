@@ -29,6 +29,7 @@ use self::clusters::export::ExportArgs;
 use self::clusters::import::ImportArgs;
 use self::clusters::report::ReportArgs;
 use self::controller::crds::CrdsArgs;
+use self::controller::init::InitArgs;
 use self::controller::render::RenderArgs;
 use self::controller::run::RunArgs;
 use self::deliver::apply::ApplyArgs;
@@ -70,6 +71,8 @@ pub struct Cli {
 /// What to do.
 #[derive(Debug, Subcommand)]
 pub enum Command {
+    /// Set up a new fleet: install the controller, create its Secrets and accounts, and write the first files of a git checkout
+    Init(Box<InitArgs>),
     /// Run the controller against a cluster
     #[command(mut_args(with_variable), mut_args(help::for_run))]
     Run(Box<RunArgs>),
@@ -224,6 +227,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Import(args) => return checked(args.site().map(drop), || clusters::import::run(&args)),
         Command::Render(args) => controller::render::run(&args),
         Command::Package(command) => package::run(command),
+        Command::Init(args) => controller::init::run(&args),
         Command::Crds(args) => controller::crds::run(&args),
         Command::Docs(args) => manual::docs::run(&args),
         Command::Completions(args) => manual::completions::run(&args),

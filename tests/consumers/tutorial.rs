@@ -5,7 +5,8 @@
 //! - creating the three clusters, and their contexts
 //! - installing Flux, for which the model stands in if helm-controller is missing
 //! - a registry with the users `USER` and `READER`, and the Helm repository of podinfo
-//! - installing the programs, and publishing the image: the agent runs as a process
+//! - installing the programs, and publishing the images: the controller and the agent run as processes
+//! - an empty git repository as the working directory
 
 mod model;
 pub(super) mod stage;
@@ -29,13 +30,15 @@ const CTRL_C: &str = "^C";
 /// What the reader of a page saves and types.
 #[derive(Debug, Default, PartialEq)]
 struct Page {
-    /// The name and the content of each YAML block.
+    /// The name and the content of each file that is saved before the next step.
     files: Vec<(String, String)>,
     steps: Vec<Step>,
 }
 
 #[derive(Debug, PartialEq)]
 struct Step {
+    /// The files that the reader saves first.
+    files: Vec<(String, String)>,
     command: String,
     /// The lines that the page shows below it.
     output: Vec<String>,
@@ -45,21 +48,29 @@ impl Page {
     /// Refuses a kind of code block that the test could not follow.
     fn read(text: &str) -> Result<Self, String> {
         let mut page = Self::default();
+        let mut last_code = "";
         for (number, part) in text.split("```").enumerate() {
             if number % 2 == 0 {
+                last_code = part.rsplit('`').nth(1).unwrap_or_default();
                 page.read_prose(part);
             } else if let Some(block) = part.strip_prefix("console\n") {
                 page.read_console(block);
             } else if let Some(block) = part.strip_prefix("yaml\n# ") {
                 let (name, content) = block.split_once('\n').unwrap();
                 page.files.push((name.to_owned(), content.to_owned()));
+            } else if let Some(block) = part.strip_prefix("json\n") {
+                page.files.push((last_code.to_owned(), block.to_owned()));
             } else {
                 return Err(format!(
-                    "a block must be `console`, or `yaml` with its file name in a comment: {part}"
+                    "a block must be `console`, `json` after its file name, or `yaml` with its file name in a comment: {part}"
                 ));
             }
         }
         Ok(page)
+    }
+
+    fn add(&mut self, command: &str, output: Vec<String>) {
+        self.steps.push(Step { files: std::mem::take(&mut self.files), command: command.to_owned(), output });
     }
 
     /// Finds the commands that follow the word "run" in a sentence.
@@ -68,7 +79,7 @@ impl Page {
         for [before, code] in parts.as_chunks::<2>().0 {
             let is_command = code.split_once(' ').is_some_and(|(program, _)| PROGRAMS.contains(&program));
             if is_command && before.trim_end().to_lowercase().ends_with("run") {
-                self.steps.push(Step { command: (*code).to_owned(), output: vec![LEFT_OUT.to_owned()] });
+                self.add(code, vec![LEFT_OUT.to_owned()]);
             }
         }
     }
@@ -77,7 +88,7 @@ impl Page {
         assert!(block.starts_with("$ "), "a console block must begin with a command: {block}");
         for line in block.replace("\\\n", "").lines() {
             match line.strip_prefix("$ ") {
-                Some(command) => self.steps.push(Step { command: command.to_owned(), output: Vec::new() }),
+                Some(command) => self.add(command, Vec::new()),
                 None => self.steps.last_mut().unwrap().output.push(line.to_owned()),
             }
         }
@@ -147,8 +158,13 @@ impl Running {
         match self.child.ended() {
             None => Err("a target cluster has stopped".to_owned()),
             Some(status) if !status.success() => Err(status.to_string()),
-            // The page leaves out the output of Helm.
-            Some(_) if step.output.is_empty() && step.command.split(' ').any(|it| it == "helm") => Ok(()),
+            // The page leaves out the output of Helm and git.
+            Some(_)
+                if step.output.is_empty()
+                    && step.command.split(' ').any(|it| it == "helm" || it == "git") =>
+            {
+                Ok(())
+            }
             Some(_) => self.compare(&step.output),
         }
     }
@@ -162,12 +178,11 @@ impl Running {
 fn every_command_of_the_tutorial_prints_what_the_page_shows() {
     let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/start/first-cluster.md");
     let page = Page::read(&std::fs::read_to_string(file).unwrap()).unwrap();
-    assert!(page.steps.len() >= 25, "only {} commands were found", page.steps.len());
+    assert!(page.steps.len() >= 15, "only {} commands were found", page.steps.len());
     let Some(stage) = Stage::start() else { return };
-    for (name, content) in &page.files {
-        assert!(page.steps.iter().any(|it| it.command.contains(name)), "no command uses {name}");
-        stage.save(name, content);
-    }
+    assert!(page.files.is_empty(), "no command follows {:?}", page.files);
+    stage.save(".gitconfig", "[user]\nname = test\nemail = test@example.com\n");
+    stage.succeeds("git init repository", "git.log");
     thread::scope(|scope| {
         let stage = &stage;
         // A cluster stops when its sender is dropped.
@@ -178,12 +193,14 @@ fn every_command_of_the_tutorial_prints_what_the_page_shows() {
         let mut controller = None;
         for (number, step) in page.steps.iter().enumerate() {
             eprintln!("$ {}", step.command);
-            let mut running = stage.spawn(&step.command, &format!("step-{number}.log"));
-            // The reader leaves it running in a terminal of its own.
-            if step.command.starts_with("solar-controller run ") {
-                controller = Some(running);
-                continue;
+            for (name, content) in &step.files {
+                stage.save(
+                    &name.strip_prefix("~/").map_or_else(|| format!("repository/{name}"), str::to_owned),
+                    content,
+                );
             }
+            let mut running =
+                stage.spawn(&format!("cd repository && {}", step.command), &format!("step-{number}.log"));
             if let Err(problem) = running.finish(step, || clusters.iter().any(|(_, it)| it.is_finished())) {
                 let mut status = stage.spawn("solar-controller status", "status.log");
                 status.child.wait();
@@ -193,18 +210,23 @@ fn every_command_of_the_tutorial_prints_what_the_page_shows() {
                     "`{command}`: {problem}\n\nIt printed:\n{printed}\nstatus:\n{status}\nThe controller:\n{log}"
                 );
             }
+            if step.command.starts_with("solar-controller init ") {
+                controller = Some(stage.spawn("solar-controller run --leader-elect=false", "controller.log"));
+            }
         }
     });
 }
 
 #[test]
 fn commands_are_found_in_blocks_and_in_sentences() {
-    let text = "Add it to `helm push`, or run `helm version`.\n```console\n$ a \\\n b\nc\n...\n$ d\n```\n```yaml\n# e.yaml\nf: g\n```";
+    let text = "Add it to `helm push`, or run `helm version`. In `h.json`:\n```json\n{}\n```\n```console\n$ a \\\n b\nc\n...\n$ d\n```\n```yaml\n# e.yaml\nf: g\n```";
     let step = |command: &str, output: &[&str]| Step {
+        files: Vec::new(),
         command: command.to_owned(),
         output: output.iter().map(ToString::to_string).collect(),
     };
-    let steps = vec![step("helm version", &["..."]), step("a  b", &["c", "..."]), step("d", &[])];
+    let mut steps = vec![step("helm version", &["..."]), step("a  b", &["c", "..."]), step("d", &[])];
+    steps[1].files.push(("h.json".to_owned(), "{}\n".to_owned()));
     assert_eq!(
         Page::read(text).unwrap(),
         Page { files: vec![("e.yaml".to_owned(), "f: g\n".to_owned())], steps }

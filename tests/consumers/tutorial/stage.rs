@@ -77,7 +77,7 @@ impl Stage {
             let (runtime, crds) = (&runtime, &crds);
             let edges =
                 ["edge-1", "edge-2"].map(|name| scope.spawn(move || Edge::start(name, crds, runtime)));
-            (Cluster::builder().start(), edges.map(|it| it.join().unwrap()))
+            (Cluster::builder().with_tokens().start(), edges.map(|it| it.join().unwrap()))
         });
         let stage = Self {
             management: management?,
@@ -214,7 +214,7 @@ impl Stage {
 
 impl Edge {
     /// Starts a cluster with the namespace of Flux, and the CRDs in `files`.
-    fn start(name: &'static str, files: &[PathBuf], runtime: &Runtime) -> Option<Self> {
+    pub fn start(name: &'static str, files: &[PathBuf], runtime: &Runtime) -> Option<Self> {
         let cluster = Cluster::builder().with_pods().start()?;
         runtime.block_on(async {
             let client = cluster.client();

@@ -22,6 +22,8 @@ pub const ADMIN: &str = "admin";
 const ISSUER: &str = "https://localhost";
 /// The controllers that finish deletions.
 const DELETING: &str = "garbage-collector-controller,namespace-controller";
+/// The controller that issues tokens that never expire.
+const TOKENS: &str = "serviceaccount-token-controller";
 /// The controllers that create Pods.
 const WORKLOADS: &str =
     "deployment-controller,replicaset-controller,statefulset-controller,daemonset-controller,job-controller";
@@ -33,6 +35,7 @@ pub struct Builder {
     flags: Vec<String>,
     controllers: bool,
     pods: bool,
+    tokens: bool,
 }
 
 impl Builder {
@@ -59,6 +62,12 @@ impl Builder {
     pub fn with_pods(mut self) -> Self {
         self.pods = true;
         self.with_controllers()
+    }
+
+    /// Also runs the controller that puts tokens into the Secrets of ServiceAccounts.
+    pub fn with_tokens(mut self) -> Self {
+        self.tokens = true;
+        self
     }
 
     /// Starts the processes and waits until the API server is ready. Returns `None` if a program is missing.
@@ -102,7 +111,7 @@ impl Cluster {
     /// Returns options for a cluster with the user [`ADMIN`] and without controllers.
     pub fn builder() -> Builder {
         let admin = (ADMIN.to_owned(), vec!["system:masters".to_owned()]);
-        Builder { users: vec![admin], flags: Vec::new(), controllers: false, pods: false }
+        Builder { users: vec![admin], flags: Vec::new(), controllers: false, pods: false, tokens: false }
     }
 
     /// Returns the cluster that all tests of this process share, with controllers. Tests must not stop it. `None` if a
@@ -168,7 +177,13 @@ impl Cluster {
                 "--disable-admission-plugins=ServiceAccount".to_owned(),
             ])
             .args(builder.flags);
-        let names: &[&str] = if builder.pods { &[DELETING, WORKLOADS] } else { &[DELETING] };
+        let wanted = [(builder.controllers, DELETING), (builder.pods, WORKLOADS), (builder.tokens, TOKENS)];
+        let mut names: Vec<_> = wanted.iter().filter(|(is, _)| *is).map(|(_, it)| *it).collect();
+        let has_controllers = !names.is_empty();
+        if !has_controllers {
+            // A test may start the process later.
+            names.push(DELETING);
+        }
         let controllers = Process::new(&controllers, &folder.join("kube-controller-manager.log")).args([
             format!("--kubeconfig={}", file("admin.kubeconfig")),
             "--leader-elect=false".to_owned(),
@@ -177,6 +192,7 @@ impl Cluster {
             format!("--tls-cert-file={}", server.certificate.display()),
             format!("--tls-private-key-file={}", server.key.display()),
             format!("--controllers={}", names.join(",")),
+            format!("--service-account-private-key-file={}", file("accounts.key")),
             // The default limits are for large shared clusters.
             "--kube-api-qps=500".to_owned(),
             "--kube-api-burst=1000".to_owned(),
@@ -188,7 +204,7 @@ impl Cluster {
             etcd_port,
             controllers_port,
             users: builder.users.into_iter().map(|(name, _)| name).collect(),
-            has_controllers: builder.controllers,
+            has_controllers,
             accounts,
             kubelet: None,
             etcd,

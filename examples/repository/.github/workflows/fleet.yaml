@@ -19,8 +19,8 @@ jobs:
       # HEAD merges the pull request into its first parent. The base branch may have moved since.
       - run: |
           git config --global --add safe.directory "$PWD"
-          solar-controller plan --from-git HEAD^1 -R -f fleet/ -n fleet --targets targets.yaml \
-            --server-side --render -o markdown --fail-on uninstall,hold,danger,doubt | tee plan.md > "$GITHUB_STEP_SUMMARY"
+          solar-controller plan --from-git HEAD^1 -R -f fleet/ -n fleet \
+            --server-side --render -o markdown --fail-on uninstall,hold,bypass,danger,doubt | tee plan.md > "$GITHUB_STEP_SUMMARY"
       - name: Comment
         if: ${{ !cancelled() && github.event.pull_request.head.repo.full_name == github.repository }}
         env:

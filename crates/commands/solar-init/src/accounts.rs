@@ -1,0 +1,70 @@
+//! The pipeline's accounts. Their tokens are in Secrets, because clouds shorten all other tokens to a day or two.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, SECRET, eventually, text};
+use crate::files::scalar;
+
+/// The accounts for `apply` and for `wait`.
+pub(crate) const ACCOUNTS: [&str; 2] = ["solar-apply", "solar-follow"];
+
+/// Returns the objects of the accounts. The Secrets come last, because Kubernetes deletes one whose account is missing.
+pub(crate) fn objects(manifests: &str, namespace: &str) -> Result<Vec<Value>, String> {
+    let mut objects = solar_input::objects(
+        &manifests.replace("namespace: fleet", &format!("namespace: {}", scalar(namespace))),
+    )?;
+    objects.extend(ACCOUNTS.map(|account| {
+        let annotations = json!({ "kubernetes.io/service-account.name": account });
+        json!({
+            "apiVersion": "v1",
+            "kind": "Secret",
+            "metadata": { "name": secret(account), "namespace": namespace, "annotations": annotations },
+            "type": "kubernetes.io/service-account-token",
+        })
+    }));
+    Ok(objects)
+}
+
+fn secret(account: &str) -> String {
+    format!("{account}-token")
+}
+
+/// Waits until Kubernetes has issued the token of `account`.
+pub(crate) async fn token(cluster: Cluster<'_>, namespace: &str, account: &str) -> Result<String, String> {
+    let name = secret(account);
+    let token = eventually(async || {
+        let stored = cluster.get(SECRET, namespace, &name).await?.unwrap_or_default();
+        let token =
+            STANDARD.decode(text(&stored, "/data/token")).ok().and_then(|it| String::from_utf8(it).ok());
+        Ok(token.filter(|it| !it.is_empty()))
+    });
+    token.await?.ok_or_else(|| {
+        format!(
+            "Kubernetes has put no token into Secret {namespace}/{name}: check that its token controller runs"
+        )
+    })
+}
+
+pub(crate) fn kubeconfig(
+    address: &kube::config::Cluster,
+    namespace: &str,
+    account: &str,
+    token: &str,
+) -> Result<String, String> {
+    let config = json!({
+        "apiVersion": "v1",
+        "kind": "Config",
+        "clusters": [{ "name": "management", "cluster": address }],
+        "users": [{ "name": account, "user": { "token": token } }],
+        "contexts": [{ "name": "management", "context": { "cluster": "management", "user": account, "namespace": namespace } }],
+        "current-context": "management",
+    });
+    serde_saphyr::to_string(&config).map_err(|_| format!("cannot write the kubeconfig of {account}"))
+}
+
+/// Returns whether a saved kubeconfig has `token`. It then stays, because the user may have corrected its address.
+pub(crate) fn has_token(saved: &[u8], token: &str) -> bool {
+    String::from_utf8_lossy(saved).contains(token)
+}

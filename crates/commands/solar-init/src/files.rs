@@ -1,0 +1,120 @@
+//! The texts of the files that `init` adds to the checkout.
+
+use solar_core::access::hostname::Hostname;
+
+use crate::cluster::OWN_API;
+use crate::registry::{NAME, Settings};
+use crate::{Carried, Ci, Image};
+
+/// The folder that the workflow applies.
+pub(crate) const FOLDER: &str = "fleet";
+pub(crate) const REGISTRY: &str = "fleet/registry.yaml";
+pub(crate) const DEFAULTS: (&str, &str) = ("fleet/defaults.yaml", include_str!("defaults.yaml"));
+
+/// Returns `text` as a YAML string.
+pub(crate) fn scalar(text: &str) -> String {
+    let is_plain = text.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_./:@".contains(&it))
+        && serde_saphyr::from_str::<serde_json::Value>(text).is_ok_and(|it| it == text)
+        && !["y", "n", "yes", "no", "on", "off"].contains(&text.to_lowercase().as_str());
+    if is_plain { text.to_owned() } else { serde_json::Value::from(text).to_string() }
+}
+
+/// Returns the Registry and its binding.
+pub(crate) fn registry(namespace: &str, hostname: &Hostname, settings: &Settings) -> String {
+    let head = |kind| {
+        format!(
+            "apiVersion: {OWN_API}\nkind: {kind}\nmetadata: {{name: {NAME}, namespace: {}}}\nspec:",
+            scalar(namespace)
+        )
+    };
+    let lines = [
+        Some("# Where the controller pushes the charts, and the clusters pull them. The Secrets are only on the management cluster.".to_owned()),
+        Some(head("Registry")),
+        Some(format!("  hostname: {}", scalar(&hostname.to_string()))),
+        settings.plain_http.then(|| "  plainHTTP: true".to_owned()),
+        settings.is_flat.then(|| "  # This registry limits the depth of names.\n  layout: flat".to_owned()),
+        Some(format!("  # The controller's login.\n  solarSecretRef: {{name: {}}}", settings.push)),
+        settings.pull.as_ref().map(|it| format!("  # The clusters' login, which `connect` copies to them.\n  targetPullSecretName: {it}")),
+        settings.signing.as_ref().map(|it| format!("  # The clusters only install charts that are signed with this key.\n  signingSecretRef: {{name: {it}}}")),
+        Some("---\n# Lets all clusters pull your applications' charts in the same way.".to_owned()),
+        Some(head("RegistryBinding")),
+        Some(format!("  registryRef: {{name: {NAME}}}\n  targetSelector: {{}}\n")),
+    ];
+    lines.into_iter().flatten().collect::<Vec<_>>().join("\n")
+}
+
+/// What differs between the workflows of two fleets.
+pub(crate) struct Workflow<'a> {
+    pub ci: Ci,
+    pub image: &'a Image,
+    pub namespace: &'a str,
+    pub registry: &'a Hostname,
+    pub plain_http: bool,
+    pub branch: &'a str,
+}
+
+impl Workflow<'_> {
+    /// Returns its path and its text.
+    pub fn file(&self, carried: Carried) -> (&'static str, String) {
+        let (path, example) = match self.ci {
+            Ci::Github => (".github/workflows/fleet.yaml", carried.github),
+            Ci::Gitlab => (".gitlab-ci.yml", carried.gitlab),
+        };
+        let prefix = format!("oci://{}/apps", self.registry);
+        let tls = if self.plain_http { " --plain-http" } else { "" };
+        let text = example
+            .replace("-n fleet ", &format!("-n {} ", self.namespace))
+            .replace("branches: [main]", &format!("branches: [{}]", scalar(self.branch)))
+            .replace(
+                "--push oci://registry.example.com/apps",
+                &format!("--push {}{tls}", solar_explain::escape::word(&prefix)),
+            )
+            .replace("registry.example.com/platform/fleet-tools:1", &scalar(&self.image.to_string()));
+        (path, text)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_that_yaml_would_misread_gets_quotes() {
+        for (text, expected) in [
+            ("fleet", "fleet"),
+            ("r.example:5000/a", "r.example:5000/a"),
+            ("123", "\"123\""),
+            ("no", "\"no\""),
+            ("null", "\"null\""),
+            ("[::1]:5000", "\"[::1]:5000\""),
+            ("a,b", "\"a,b\""),
+        ] {
+            assert_eq!(scalar(text), expected);
+        }
+    }
+
+    #[test]
+    fn each_workflow_gets_the_settings_of_the_fleet() {
+        let carried = Carried {
+            chart: &[],
+            accounts: "",
+            github: include_str!("../../../../examples/repository/.github/workflows/fleet.yaml"),
+            gitlab: include_str!("../../../../examples/repository/.gitlab-ci.yml"),
+        };
+        let (image, registry) =
+            (&Image::parse("r.example/tools:2").unwrap(), &Hostname::parse("r.example/a"));
+        for ci in [Ci::Github, Ci::Gitlab] {
+            let workflow =
+                Workflow { ci, image, namespace: "team", registry, plain_http: true, branch: "trunk" };
+            let text = workflow.file(carried).1;
+            assert_eq!(text.matches("-n team ").count(), 3, "{text}");
+            assert_eq!(text.contains("branches: [trunk]"), ci == Ci::Github, "{text}");
+            for part in ["r.example/tools:2", "--push oci://r.example/a/apps --plain-http", ",bypass,"] {
+                assert!(text.contains(part), "{part}: {text}");
+            }
+            for part in ["example.com", "-n fleet", "[main]", "--targets"] {
+                assert!(!text.contains(part), "{part}: {text}");
+            }
+        }
+    }
+}
