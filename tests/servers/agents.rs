@@ -1,5 +1,6 @@
 //! The accounts of agents, and reports on a server that tracks the time of writes. Both need kube-apiserver.
 
+mod connect;
 mod upgrades;
 
 use std::path::{Path, PathBuf};

@@ -19,7 +19,7 @@ fn start(case: &str) -> Option<(TestCluster, String)> {
 }
 
 /// Returns whether the command has succeeded, and all that it has printed.
-fn run(cluster: &TestCluster, program: impl AsRef<OsStr>, arguments: &str) -> (bool, String) {
+pub(super) fn run(cluster: &TestCluster, program: impl AsRef<OsStr>, arguments: &str) -> (bool, String) {
     let mut command = Command::new(program);
     command.env("KUBECONFIG", cluster.path("kubeconfig")).env("HOME", cluster.folder.path());
     let output =
@@ -28,7 +28,7 @@ fn run(cluster: &TestCluster, program: impl AsRef<OsStr>, arguments: &str) -> (b
 }
 
 #[track_caller]
-fn assert_says((is_ok, said): (bool, String), expected: bool, text: &str) {
+pub(super) fn assert_says((is_ok, said): (bool, String), expected: bool, text: &str) {
     assert!(is_ok == expected && said.contains(text), "{said}");
 }
 

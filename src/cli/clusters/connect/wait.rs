@@ -136,8 +136,10 @@ impl Job<'_> {
                     return Err(failed("Flux's source-controller has not finished within --timeout"));
                 }
                 Pull::Failed(why) if cannot_pull(why, has_chart) => return Err(failed(why)),
+                Pull::Failed(why) if why.contains("NAME_UNKNOWN") => note("There is no chart to pull yet."),
                 Pull::Failed(why) => note(&format!(
-                    "There is no chart to pull yet, so `doctor` can only check the cluster's login later. Flux says: {why}"
+                    "There is no chart to pull yet, so it is open whether the cluster's login works. `doctor` checks that once \
+                     there is one. Flux says: {why}"
                 )),
                 Pull::Untried => warning(
                     "Flux has not tried to pull. Check that its source-controller runs, and that the OCIRepository bootstrap is not suspended",
