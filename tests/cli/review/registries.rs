@@ -117,6 +117,8 @@ fn the_password_of_a_helm_repository_does_not_go_to_the_host_of_its_archives() {
 fn a_plan_against_a_cluster_and_the_diff_of_two_revisions_show_objects() {
     let Some(team) = Repository::example_releases().map(Team::with) else { return };
     team.kubectl(&["label", "targets", "--all", "--overwrite", "solar.opendefense.cloud/simulate=pulling"]);
+    team.kubectl(&["label", "target", "lab", "ring=canary"]);
+    team.replace("fleet/defaults.yaml", "minTargets: 0", "soak: 1s");
     let run = |line: &str| {
         let mut command = team.connected("solar-controller");
         Ran::of(command.args(line.split(' ')).args([
@@ -138,6 +140,6 @@ fn a_plan_against_a_cluster_and_the_diff_of_two_revisions_show_objects() {
         .is(1, &parts)
         .is(1, &["does not see deleted files", "--from-git"]);
     deliver();
-    run("rollout diff fleet/shop").is(0, &parts).is(0, &["in stage 2, production"]).lacks("warning");
+    run("rollout diff fleet/shop").is(0, &parts).is(0, &["in stage 1, canary"]).lacks("warning");
     assert_eq!(run("rollout diff fleet/shop -o json").groups().len(), 1);
 }
