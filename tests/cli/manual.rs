@@ -44,6 +44,12 @@ async fn the_api_server_accepts_every_example_without_dropping_a_field() {
             if !["solar.opendefense.cloud", "porch.kpt.dev"].contains(&group) {
                 continue;
             }
+            // No cluster gets the defaults, so they are checked as the spec of a Release.
+            if example["kind"] == solar_build::defaults::KIND {
+                let release = json!({ "metadata": { "name": "any" }, "spec": example["spec"] });
+                solar_build::check::name_and_fields("Release", &release, "any").unwrap();
+                continue;
+            }
             let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"].map(|field| {
                 example.pointer(field).and_then(Value::as_str).unwrap_or_else(|| panic!("{page}: {field}"))
             });
