@@ -63,7 +63,7 @@ impl TargetCluster<'_> {
             release: self.bootstrap(&flux::helm_releases()).await?,
             pod: self.agent().await?.and_then(|it| it.spec.template.spec),
             kubeconfig: (self.get::<Secret>(NAME).await?)
-                .and_then(|it| Some(pem::text(&it.data?.get(KUBECONFIG_KEY)?.0).to_string())),
+                .and_then(|it| Some(pem::text(&it.data?.get(KUBECONFIG_KEY)?.0))),
             may_read: settings::may_read(bindings, self.namespace),
         })
     }

@@ -106,7 +106,9 @@ impl Job<'_> {
             }
         }
         let copies = self.pull_secrets(&registries, &secrets).await?;
-        settings::sentences(&installed, [&defaults, &present, &wanted]).iter().for_each(|it| note(it));
+        for sentence in settings::sentences(&installed, [&defaults, &present, &wanted]) {
+            note(&sentence);
+        }
         Ok(Plan {
             stored,
             target,
