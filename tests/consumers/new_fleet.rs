@@ -99,6 +99,8 @@ impl Team<'_> {
     fn deliver_a_signed_application(&self) {
         self.types("solar-controller connect fleet/edge-1 --cluster-context edge-1 --label ring=canary --output fleet/targets");
         self.types("solar-controller connect fleet/edge-2 --cluster-context edge-2 --output fleet/targets");
+        // The test does not wait five minutes for each soak and undo.
+        self.run("sed -i 's/minTargets: 0/&, soak: 1s/; s/undoAfter: 5m/undoAfter: 1s/' fleet/defaults.yaml");
         self.types("helm create web");
         self.stage.save("repository/fleet/web.yaml", RELEASE);
         self.types("git add . && git commit -m 'Set up the fleet'");
@@ -122,8 +124,8 @@ impl Team<'_> {
             "solar-controller connect fleet/edge-3 --cluster-kubeconfig {} --output fleet/targets",
             kubeconfig.display()
         ));
-        // The test neither waits a quarter of an hour for the silence, nor five minutes for an undo.
-        self.run("echo '  reportInterval: 5s' >> fleet/targets/edge-3.yaml && sed -i 's/undoAfter: 5m/undoAfter: 1s/' fleet/defaults.yaml");
+        // The test does not wait a quarter of an hour for the silence.
+        self.run("echo '  reportInterval: 5s' >> fleet/targets/edge-3.yaml");
         self.run("git add . && git commit -m 'Add a cluster'");
         self.is_green();
         self.run("kubectl wait target/edge-3 -n fleet --for condition=Installed --timeout 2m");

@@ -16,6 +16,7 @@ spec:
     # This share of a stage may be offline when a change begins. Those clusters get it later.
     maxOffline: 50%
     # Clusters with the label ring=canary go first. If a Release selects none, one of its Targets does.
+    # The change must run there for 5 minutes, unless that stage has another `soak`.
     stages:
       - {name: canary, targetSelector: {matchLabels: {ring: canary}}, minTargets: 0}
       - {name: production, batchSize: 25%}
