@@ -88,7 +88,7 @@ fn only_the_pods_that_use_a_changed_object_get_another_checksum() {
         let (without, built) = (build(false), build(true));
         let mut objects = render(&built, "one", "a");
         let mut earlier = take_checksums(&mut objects);
-        assert_eq!(Vec::from_iter(earlier.keys()), ["from", "init", "projected", "volume"]);
+        assert_eq!(earlier.keys().collect::<Vec<_>>(), ["from", "init", "projected", "volume"]);
         assert_eq!(objects, render(&without, "one", "a"));
         assert_eq!(render(&built, "two", "a"), render(&without, "two", "a"));
 
