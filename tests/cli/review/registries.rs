@@ -115,8 +115,10 @@ fn the_password_of_a_helm_repository_does_not_go_to_the_host_of_its_archives() {
 
 #[test]
 fn a_plan_against_a_cluster_and_the_diff_of_two_revisions_show_objects() {
-    let Some(team) = Repository::example().map(Team::with) else { return };
+    let Some(team) = Repository::example_releases().map(Team::with) else { return };
     team.kubectl(&["label", "targets", "--all", "--overwrite", "solar.opendefense.cloud/simulate=pulling"]);
+    team.kubectl(&["label", "target", "lab", "ring=canary"]);
+    team.replace("fleet/defaults.yaml", "minTargets: 0", "soak: 1s");
     let run = |line: &str| {
         let mut command = team.connected("solar-controller");
         Ran::of(command.args(line.split(' ')).args([

@@ -8,4 +8,5 @@ pub mod checks;
 mod monitoring;
 pub mod objects;
 mod offline;
+pub mod pulls;
 pub mod read;
