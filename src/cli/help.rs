@@ -120,7 +120,7 @@ const EXAMPLES: &[&str] = &[
     "docs undo",
     "completions bash",
     "build -R -f fleet/ --push oci://registry.example.com/apps --output rendered/",
-    "plan --from-git origin/main -R -f fleet/ --targets targets.yaml --render",
+    "plan --from-git origin/main -R -f fleet/ --render",
     "apply -R -f fleet/ -n fleet --push oci://registry.example.com/apps --prune",
     "wait -n fleet --timeout 1h",
     "rollout status fleet/web",

@@ -290,8 +290,8 @@ pub fn others() -> Vec<Situation> {
             },
             Answer {
                 condition: Some(("RolledOut", "Withdrawn")),
-                workloads: "2 behind, 1 updating",
-                columns: "Updating 0/3",
+                workloads: "2 behind, 1 failed",
+                columns: "Failed 0/3",
                 ..WITHDRAWN
             },
         ),

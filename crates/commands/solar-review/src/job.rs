@@ -85,6 +85,9 @@ pub struct Stage {
     pub number: usize,
     /// Its name.
     pub name: String,
+    /// Whether no earlier stage has a Target of the Release, so that this one has to prove a change.
+    #[serde(skip)]
+    pub is_first: bool,
 }
 
 /// A workload that changes on one Target.

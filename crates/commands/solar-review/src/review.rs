@@ -65,7 +65,7 @@ fn classes<'a>(jobs: &[&'a Job], charts: &Charts, sample: usize) -> Vec<Class<'a
     let setup = |side: Option<&Side>| side.map(|side| (Arc::as_ptr(&side.setup), side.variant(charts)));
     let mut by_setup: BTreeMap<_, BTreeMap<_, Vec<&Job>>> = BTreeMap::new();
     for job in jobs {
-        let (sides, is_first) = ([&job.old, &job.new], job.stage.as_ref().is_some_and(|it| it.number == 1));
+        let (sides, is_first) = ([&job.old, &job.new], job.stage.as_ref().is_some_and(|it| it.is_first));
         let class = by_setup.entry((is_first, sides.map(|it| setup(it.as_ref())))).or_default();
         class.entry(sides.map(|it| it.as_ref().and_then(|it| it.own.as_deref()))).or_default().push(job);
     }

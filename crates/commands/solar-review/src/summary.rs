@@ -261,7 +261,7 @@ impl Review {
 
     /// Returns whether a first stage proves nothing, or whether its objects are not known, so that it may prove nothing.
     pub fn may_have_idle_canary(&self) -> bool {
-        let is_first = |group: &Group| group.stages.first().is_some_and(|it| it.stage.number == 1);
+        let is_first = |group: &Group| group.stages.first().is_some_and(|it| it.stage.is_first);
         !self.idle_canaries().is_empty() || self.groups.iter().any(|it| it.objects.is_none() && is_first(it))
     }
 
@@ -305,7 +305,7 @@ impl Review {
                 stage.number, stage.name
             )
         };
-        let idle = earliest.into_iter().filter(|(_, stage)| stage.number > 1).map(sentence);
+        let idle = earliest.into_iter().filter(|(_, stage)| !stage.is_first).map(sentence);
         let untried = self.once_for_each_release(|it| it.untried.clone());
         idle.chain(untried.iter().map(|it| escape::line(it))).collect()
     }

@@ -319,13 +319,8 @@ pub struct SampledCause {
 }
 
 impl Summary {
-    /// Adds the cause of an object, unless the summary has it.
-    pub fn add(&mut self, explanation: &Explanation) {
-        self.add_with(explanation, advice::of(explanation));
-    }
-
-    /// Like [`Self::add`], with this `advice`.
-    pub fn add_with(&mut self, explanation: &Explanation, advice: Advice) {
+    /// Adds the cause of an object with its `advice`, unless the summary has it.
+    pub fn add(&mut self, explanation: &Explanation, advice: Advice) {
         let (subject, first) = (explanation.subject(), &explanation.path[0].object);
         let example = if first.kind == "Target" { first.name.to_string() } else { first.to_string() };
         let list = if explanation.is_broken() { &mut self.causes } else { &mut self.waiting };

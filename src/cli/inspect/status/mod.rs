@@ -260,7 +260,7 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
         summary.causes.push(SampledCause { subject, message, example: String::new(), reported_at: None });
     }
     for explanation in current.iter().chain(&snapshot.obstacles()) {
-        summary.add_with(explanation, advice::in_cache(&snapshot.cache, explanation));
+        summary.add(explanation, advice::in_cache(&snapshot.cache, explanation));
     }
     let gap = |kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?.describe(kind)));
     (summary.held, summary.unmatched) =

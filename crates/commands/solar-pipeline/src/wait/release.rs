@@ -102,10 +102,7 @@ fn excuses<'a>(
             claims.entry((at, mark.standing <= WorkloadProgress::Absent)).or_default().push(target);
         }
     }
-    for ((at, is_silent), targets) in claims {
-        let Some(stage) = spec.stages.get(at) else { continue };
-        let (field, budget) =
-            if is_silent { ("maxSilent", &stage.max_silent) } else { ("maxFailed", &stage.max_failed) };
+    for ((at, is_silent), mut targets) in claims {
         let changed = marks.iter().filter(|(_, it)| {
             !matches!(
                 it.standing,
@@ -113,6 +110,12 @@ fn excuses<'a>(
             )
         });
         let total = changed.filter(|(target, _)| stage_of(target) == Some(at)).count();
+        let most = spec.max_offline.as_ref().and_then(Share::parse).map_or(0, |it| it.of(total));
+        let offline = targets.extract_if(.., |it| marks[*it].standing == WorkloadProgress::LongSilent);
+        excused.extend(offline.take(most).map(|it| (it, "maxOffline")));
+        let Some(stage) = spec.stages.get(at) else { continue };
+        let (field, budget) =
+            if is_silent { ("maxSilent", &stage.max_silent) } else { ("maxFailed", &stage.max_failed) };
         if budget.as_ref().and_then(Share::parse).is_some_and(|it| targets.len() <= it.of(total)) {
             excused.extend(targets.into_iter().map(|it| (it, field)));
         }

@@ -43,11 +43,10 @@ impl Stages<'_> {
             _ if meaning.is_some_and(|it| !it.has_revision) => WaitState::Failing,
             Rollout::Outdated => return unprocessed(),
             Rollout::Complete => return WaitState::Done,
-            Rollout::Withdrawn => WaitState::Failed,
             Rollout::Open(_) if !meaning.is_some_and(|it| it.need.is_stuck()) => WaitState::Waiting,
             // Unlike `rollout status`, a pipeline waits for a silent cluster: it may return, and says nothing against the commit.
             Rollout::Missing | Rollout::Open(Some(Stall::SILENT)) => WaitState::Waiting,
-            Rollout::Open(Some(Stall::FAILED) | None) => WaitState::Failed,
+            Rollout::Withdrawn | Rollout::Open(Some(Stall::FAILED) | None) => WaitState::Failed,
             Rollout::Open(Some(_)) => WaitState::Failing,
         };
         result(self.why)

@@ -8,7 +8,7 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use solar_core::naming::object::ObjectName;
-use solar_core::rollout;
+use solar_core::rollout::{self, Stages};
 use solar_explain::escape;
 use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
@@ -28,7 +28,7 @@ use super::world::{Installations, TargetOutcome};
 /// Returns a job for each workload in `groups` whose objects may change.
 pub(super) fn jobs(groups: &Groups, before: &Installations, after: &Installations) -> Vec<Job> {
     let (mut jobs, mut residents) = (Vec::new(), Residents::of(groups, before));
-    let mut earlier = BTreeMap::new();
+    let (mut earlier, mut first_stages) = (BTreeMap::new(), BTreeMap::new());
     for (change, targets) in groups {
         let (has_old, has_new) = match change.action {
             Action::Install => (false, true),
@@ -41,6 +41,13 @@ pub(super) fn jobs(groups: &Groups, before: &Installations, after: &Installation
             let own = workloads.iter().find(|it| it.release == release);
             own.or_else(|| workloads.iter().find(|it| it.unique_name == change.workload)).map(|it| it.side())
         };
+        let stage = change.stage_number.zip(change.stage.clone()).map(|(number, name)| {
+            let first = first_stages.entry(&change.release).or_insert_with(|| {
+                let spec = after.releases.get(&release)?.spec.rollout.as_ref()?;
+                first_stage(&Stages::parse(spec).ok()?, &release, after)
+            });
+            Stage { number, name, is_first: first.is_none_or(|first| number <= first + 1) }
+        });
         for target in targets {
             let new = &after.targets[&rollout::target_name(target, "")];
             let side = find(new.wanted.iter().collect()).filter(|_| has_new);
@@ -52,10 +59,7 @@ pub(super) fn jobs(groups: &Groups, before: &Installations, after: &Installation
                 release: change.release.clone(),
                 workload: change.workload.clone(),
                 target: target.clone(),
-                stage: change
-                    .stage_number
-                    .zip(change.stage.clone())
-                    .map(|(number, name)| Stage { number, name }),
+                stage: stage.clone(),
                 old: before.earlier(&new.target).filter(|_| has_old).and_then(|it| find(it.running())),
                 new: side,
                 runs_elsewhere,
@@ -64,6 +68,12 @@ pub(super) fn jobs(groups: &Groups, before: &Installations, after: &Installation
         }
     }
     jobs
+}
+
+/// Returns the position of the first of the `stages` that has a Target of `release`.
+fn first_stage(stages: &Stages, release: &ObjectName, outcome: &Installations) -> Option<usize> {
+    let own = outcome.targets.values().filter(|it| it.wanted.iter().any(|it| it.release == *release));
+    own.map(|it| stages.of(&it.target.labels)).min()
 }
 
 /// Returns how the Targets run `release`.

@@ -65,6 +65,7 @@ pub async fn of_revisions(
     };
     let outcome = world.as_mut().map(|it| it.outcome(now));
     let stages = release.spec.rollout.as_ref().and_then(|it| Stages::parse(it).ok());
+    let first = stages.as_ref().zip(outcome.as_ref()).and_then(|(it, all)| super::first_stage(it, name, all));
     let [mut old, mut new] = revisions.map(Revision::of);
     let mut job = |workload: &str, release_name: &str, on: Option<(&CachedTarget, &JsonObject)>| Job {
         release: name.to_string(),
@@ -72,7 +73,8 @@ pub async fn of_revisions(
         target: on.map_or("any Target".to_owned(), |(target, _)| target.meta.name.to_string()),
         stage: stages.as_ref().zip(on).map(|(stages, (target, _))| {
             let position = stages.of(&target.labels);
-            Stage { number: position + 1, name: stages.name(position).to_owned() }
+            let is_first = first.is_none_or(|first| position <= first);
+            Stage { number: position + 1, name: stages.name(position).to_owned(), is_first }
         }),
         old: Some(old.side(name, release_name, on)),
         new: Some(new.side(name, release_name, on)),

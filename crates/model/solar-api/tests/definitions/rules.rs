@@ -147,6 +147,7 @@ pub fn rules() -> Vec<Rule> {
         ("Release", "/chart", Value::Null, json!({ "url": "oci://h/web", "version": "1.x" }), ONE_CHART.into()),
         ("Release", "/defaults", Value::Null, json!("Safe"), NO_NAMESPACE.into()),
         ("Release", "/valuesFiles", Value::Null, json!(["a.yaml"]), not_built("spec", "valuesFiles")),
+        ("Release", "/restartOnConfig", Value::Null, json!(true), not_built("spec", "restartOnConfig")),
         ("Release", "/overrides", json!([{ "targetSelector": {} }]), json!([{ "targetSelector": {}, "valuesFiles": [] }]), not_built("spec.overrides", "valuesFiles")),
         ("Release", "/valuesFromTarget", json!([{ "format": "{name}", "to": "a" }]), json!([{ "to": "a" }]), ONE_ORIGIN.into()),
         ("Release", "/valuesFromTarget", json!([{ "from": "name", "to": "a" }]), json!([{ "from": "name", "format": "a", "to": "a" }]), ONE_ORIGIN.into()),

@@ -49,7 +49,7 @@ pub struct Seen {
     pub contents: Option<Contents>,
     /// What the Release consisted of before its last change.
     pub earlier_contents: Option<Contents>,
-    /// The failure of earlier content that a suspended Target keeps.
+    /// The failure of earlier content that the cluster still has, as on a suspended Target, or at the start of an undo.
     pub kept_failure: Option<Arc<str>>,
 }
 
@@ -70,7 +70,9 @@ impl Seen {
     pub fn of(Facts { pushed, standstill, evidence, chart, .. }: Facts<'_>) -> Self {
         let Some((evidence, chart)) = evidence.zip(chart) else { return Self::default() };
         let is_tried = evidence.is_about(chart, pushed);
-        let is_kept = pushed.is_none() && standstill == Some(&State::Suspended);
+        let is_suspended = pushed.is_none() && standstill == Some(&State::Suspended);
+        let subject =
+            if is_suspended { "The Target is suspended, and its earlier chart" } else { "Its earlier chart" };
         let checks = match chart.health {
             Health::Unreported => Checks::Unreported,
             Health::NothingChecked => Checks::Nothing,
@@ -83,8 +85,8 @@ impl Seen {
             restarts: chart.restarts.clone().filter(|_| is_tried),
             contents: chart.contents.filter(|_| evidence.of_chart(chart, pushed) == ChartState::Installed),
             earlier_contents: None,
-            kept_failure: (is_kept && chart.has_failed(evidence.now))
-                .then(|| chart.describe_problem("The Target is suspended, and its earlier chart").into()),
+            kept_failure: (!is_tried && chart.has_failed(evidence.now))
+                .then(|| chart.describe_problem(subject).into()),
         }
     }
 }
@@ -591,15 +593,17 @@ mod tests {
     }
 
     #[test]
-    fn a_suspended_target_keeps_the_failure_of_its_earlier_chart() {
+    fn a_failure_of_the_earlier_chart_counts_until_the_cluster_tries_the_next_one() {
         let suspended = Some(&State::Suspended);
         for (state, standstill, expected) in
-            [(Failed, suspended, true), (Installed, suspended, false), (Failed, None, false)]
+            [(Failed, suspended, true), (Installed, suspended, false), (Failed, None, true)]
         {
             let report = observed(chart(Installed, 4, 0), chart(state, 1, 0));
             let seen = Seen::of(Facts { standstill, pushed: None, ..facts(&report) });
             assert_eq!(seen.kept_failure.is_some(), expected, "{state:?} {standstill:?}");
         }
+        let report = observed(chart(Installed, 4, 0), chart(Failed, 1, 2));
+        assert_eq!(Seen::of(facts(&report)).kept_failure, None);
     }
 
     #[test]

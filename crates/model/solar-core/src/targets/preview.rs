@@ -167,6 +167,7 @@ fn installation(target: &CachedTarget, charts: &[ReleaseChart]) -> Installation 
             depends_on: settings.depends_on.iter().map(|it| it.name.clone()).collect(),
             namespace_labels: settings.helm.namespace_labels.clone(),
             keep: settings.keeps_workload(),
+            kept_kinds: settings.helm.keep.clone().unwrap_or_default(),
             max_uninstalls: release.max_uninstalls.as_deref().map(str::to_owned),
             ..BootstrapRelease::default()
         };

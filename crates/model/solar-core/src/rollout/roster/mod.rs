@@ -166,7 +166,7 @@ impl Roster {
         let delivery = self.entries.get(target)?.delivery.as_ref()?;
         match &delivery.state {
             State::Failed(why) => Some((target, why)),
-            _ if let Some(why) = &delivery.seen.kept_failure => Some((target, why)),
+            State::Suspended if let Some(why) = &delivery.seen.kept_failure => Some((target, why)),
             State::Obstructed(why) if delivery.seen.is_tried => Some((target, why)),
             // The message about a bootstrap chart may name the workloads of other teams.
             _ => Some((target, "The cluster cannot install its bootstrap chart")),
