@@ -106,7 +106,7 @@ impl<'a> Setup<'a> {
             rights::check(cluster, rights::for_fleet(namespace, &accounts), "set up the fleet").await?;
             match cluster.get(NAMESPACE, "", namespace).await? {
                 None => {
-                    rights::check(cluster, rights::for_namespace(), "create the fleet's namespace").await?
+                    rights::check(cluster, rights::for_namespace(), "create the fleet's namespace").await?;
                 }
                 Some(it) if it["metadata"]["deletionTimestamp"].is_null() => {}
                 Some(_) => {
