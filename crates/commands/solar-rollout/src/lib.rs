@@ -18,6 +18,7 @@ use kube::api::{Api, ListParams};
 use solar_api::conditions::{component_version_resolved, rolled_out, summary};
 use solar_api::{ComponentVersion, Release, ReleaseRevisionSpec, RolloutStatus};
 use solar_cluster::outdated_crd;
+use solar_core::delivery::reasons::VersionReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
 use solar_core::rollout::{self, CachedRollout};
@@ -105,6 +106,18 @@ impl<'a> Subject<'a> {
         condition::find(conditions, component_version_resolved::TYPE)
             .is_some_and(|it| it.reason == component_version_resolved::LOOKING_UP)
             || self.wanted().await.is_some_and(|id| self.state().is_ok_and(|state| state.revision != id))
+    }
+
+    /// Returns whether the spec has no version, and waiting does not help. A ComponentVersion that the controller has yet to
+    /// see does not count, and neither does a failed lookup, which the controller repeats.
+    pub async fn lacks_version(&self) -> bool {
+        let conditions = self.release.status.as_ref().map_or(&[][..], |it| &it.conditions);
+        match VersionReason::among(conditions) {
+            Some(VersionReason::NotFound) => self.wanted().await.is_none(),
+            reason => {
+                reason.map(VersionReason::meaning).is_some_and(|it| it.need.is_stuck() && !it.may_follow)
+            }
+        }
     }
 
     /// Returns the revision of the spec, if its ComponentVersion can be read.

@@ -14,7 +14,7 @@ use solar_core::reporting::condition;
 use solar_core::store::unreadable::Unreadable;
 use solar_core::targets;
 
-use crate::advice::{self, Advice};
+use crate::advice::Advice;
 use crate::cause::Explanation;
 use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
 // Users of `solar-fleet` name it by this path.

@@ -121,7 +121,7 @@ impl<'s> Grid<'s> {
                 content: version.map(|version| release.content.id(version)),
                 version: version.map(|version| label(&version.chart_version, commit.as_deref())),
                 commit,
-                has_stages: release.rollout.as_ref().is_some_and(|it| it.stages.is_ok()),
+                has_stages: release.rollout.is_some(),
                 is_built: release.commit.is_some() || release.is_as_committed.is_some(),
             }
         };

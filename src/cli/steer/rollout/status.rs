@@ -77,7 +77,8 @@ pub(super) async fn follow(
         }
         let hold = hold(&subject).map(|it| &*it.reason);
         let code = subject.condition().and_then(|it| ending(it.status == "True", &it.reason, hold));
-        let code = code.or(is_over.then_some(UNFINISHED));
+        let lacks_version = subject.condition().is_some() && subject.lacks_version().await;
+        let code = code.or(lacks_version.then_some(HAS_STALLED)).or(is_over.then_some(UNFINISHED));
         if code.is_some() {
             // Only the reports of the new revision know its rules.
             let line = unchecked(&subject).await;

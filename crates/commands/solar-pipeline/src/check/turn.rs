@@ -5,7 +5,7 @@ use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_api::{
     CheckReference, CheckResult, Release, ReleaseStatus, RolloutPhase, RolloutStatus, StagePhase,
 };
-use solar_core::delivery::reasons::{DeliverableReason, Need};
+use solar_core::delivery::reasons::{DeliverableReason, Need, VersionReason};
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 use solar_core::rollout;
@@ -62,6 +62,10 @@ fn current<'a>(release: &'a Release, revision: &str) -> Result<(&'a ReleaseStatu
     let cached = CachedRelease::from(release);
     let both = release.status.as_ref().zip(current_condition(release)).filter(|_| !cached.is_undecided);
     let (status, main) = both.ok_or_else(|| Halt::Wait(UNSEEN.to_owned()))?;
+    let version = VersionReason::among(&status.conditions).map(VersionReason::meaning);
+    if version.is_some_and(|it| it.need.is_stuck() && !it.may_follow) {
+        return stop(&*main.message);
+    }
     if cached.version().is_none() && !is_stuck(main) {
         return Err(Halt::Wait(format!("The chart has no version yet. {}", main.message)));
     }

@@ -1,7 +1,7 @@
 //! What each reason of a Release means. Conditions, metrics, alerts, commands and pages all read these tables, so they agree.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_api::conditions::{deliverable, rolled_out};
+use solar_api::conditions::{component_version_resolved, deliverable, rolled_out};
 
 use crate::reporting::condition::Wanted;
 
@@ -33,6 +33,16 @@ impl Need {
         self >= Self::Correction
     }
 
+    /// Returns the greatest need among the `conditions` of a Release, with its reason.
+    pub fn greatest(conditions: &[Condition]) -> Option<(Self, &'static str)> {
+        let needs = [
+            RolloutReason::among(conditions).map(|it| (it.meaning().need, it.as_str())),
+            DeliverableReason::among(conditions).map(|it| (it.meaning().need, it.as_str())),
+            VersionReason::among(conditions).map(|it| (it.meaning().need, it.as_str())),
+        ];
+        needs.into_iter().flatten().max_by_key(|(need, _)| *need)
+    }
+
     /// Returns the need behind a reason of `RolledOut` or `Deliverable`. `Ready` repeats these reasons without their type.
     pub fn of(reason: &str) -> Option<Self> {
         let of_rollout = RolloutReason::named(reason).map(|it| it.meaning().need);
@@ -59,6 +69,16 @@ pub struct DeliverableMeaning {
     /// Whether a Target that should get the revision keeps it from its cluster. The rollout is then not complete, whatever its
     /// stages say.
     pub withholds_revision: bool,
+}
+
+/// A row of the table for `ComponentVersionResolved`. Without a version, `RolledOut` only says `Progressing`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VersionMeaning {
+    /// What the change needs.
+    pub need: Need,
+    /// Whether the version may still come without an edit of the Release, as from a later file of the same `kubectl apply`.
+    /// `rollout check` then waits, because a checker may read nothing that would confirm the fault.
+    pub may_follow: bool,
 }
 
 /// Declares the reasons of a condition, each with its word in the status and its row. So no reason can lack a row.
@@ -130,6 +150,17 @@ reasons! {
     NotAccepted        NOT_ACCEPTED        (Need::Acceptance,   false);
     AwaitingCheck      AWAITING_CHECK      (Need::Person,       true);
     CheckFailed        CHECK_FAILED        (Need::Correction,   true);
+}
+
+reasons! {
+    VersionReason of component_version_resolved, VersionMeaning (need, may_follow);
+    Resolved     RESOLVED      (Need::Nothing,    false);
+    LookingUp    LOOKING_UP    (Need::Patience,   true);
+    LookupFailed LOOKUP_FAILED (Need::Correction, true);
+    NotFound     NOT_FOUND     (Need::Correction, true);
+    NotGranted   NOT_GRANTED   (Need::Correction, true);
+    NotWatched   NOT_WATCHED   (Need::Correction, false);
+    InvalidChart INVALID_CHART (Need::Correction, false);
 }
 
 #[cfg(test)]

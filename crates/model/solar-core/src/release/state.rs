@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{installed, summary};
 
-use crate::delivery::reasons::{DeliverableReason, Need, RolloutReason};
+use crate::delivery::reasons::Need;
 use crate::reporting::condition;
 
 /// What a Release needs from its team.
@@ -28,10 +28,8 @@ pub enum ReleaseState {
 impl ReleaseState {
     /// Returns the state of a Release with these conditions.
     pub fn of(conditions: &[Condition]) -> Self {
-        let rollout = RolloutReason::among(conditions).map(|it| it.meaning().need);
-        let hold = DeliverableReason::among(conditions).map(|it| it.meaning().need);
         let installation = condition::find(conditions, installed::TYPE).map_or("", |it| &*it.reason);
-        match rollout.max(hold).unwrap_or(Need::Nothing) {
+        match Need::greatest(conditions).map_or(Need::Nothing, |(need, _)| need) {
             Need::Revert => Self::Withdrawn,
             Need::Acceptance => Self::Held,
             Need::Correction => Self::Stalled,
@@ -73,6 +71,8 @@ mod tests {
         for (problems, expected) in [
             (&[][..], Ready),
             (&[("RolledOut", "Soaking")], Progressing),
+            (&[("RolledOut", "Progressing"), ("ComponentVersionResolved", "LookingUp")], Progressing),
+            (&[("RolledOut", "Progressing"), ("ComponentVersionResolved", "NotFound")], Stalled),
             (&[("Installed", "Installing")], Progressing),
             (&[("Installed", "Failed")], Failing),
             (&[("RolledOut", "AwaitingApproval")], WaitsForPerson),

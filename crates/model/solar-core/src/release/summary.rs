@@ -6,6 +6,7 @@ use solar_api::{ReleaseSummary, WorkloadCounts};
 
 use crate::delivery::WorkloadState;
 use crate::delivery::hold_reason::HoldReason;
+use crate::delivery::reasons::Need;
 use crate::reporting::condition;
 
 /// Returns the summary, or `None` if it would say nothing. No part of it looks healthy while a workload fails.
@@ -16,7 +17,12 @@ pub(super) fn of(
     hold: Option<HoldReason>,
 ) -> Option<ReleaseSummary> {
     let unready = condition::find(conditions, summary::READY).filter(|it| it.status != "True");
-    let reason = unready.map(|it| &*it.reason).or(is_paused.then_some(rolled_out::PAUSED));
+    let reason = unready.map(|it| &*it.reason).map(|reason| match Need::greatest(conditions) {
+        // `Ready` repeats the first problem, which may only be progress.
+        Some((need, greater)) if Need::of(reason) == Some(Need::Patience) && need > Need::Patience => greater,
+        _ => reason,
+    });
+    let reason = reason.or(is_paused.then_some(rolled_out::PAUSED));
     let states = || workloads.into_iter().flat_map(WorkloadState::present);
     let total: usize = states().map(|(_, count)| count).sum();
     let summary = ReleaseSummary {
@@ -56,5 +62,16 @@ mod tests {
             let words: Vec<_> = [found.state, found.progress, found.reason].into_iter().flatten().collect();
             assert_eq!(words.join(" "), expected);
         }
+    }
+
+    #[test]
+    fn progress_hides_no_greater_need() {
+        let mut conditions = Vec::new();
+        for (type_, reason) in
+            [("RolledOut", "Progressing"), ("Ready", "Progressing"), ("Deliverable", "AwaitingCheck")]
+        {
+            condition::set(&mut conditions, &Wanted::no(type_, reason, ""), 1, Timestamp::UNIX_EPOCH);
+        }
+        assert_eq!(of(&conditions, None, false, None).unwrap().reason.as_deref(), Some("AwaitingCheck"));
     }
 }

@@ -223,6 +223,7 @@ impl CachedRevision {
     /// Returns the version of its chart, without the hash that `build` appends.
     pub fn plain_version(&self) -> &str {
         let version = self.chosen.as_deref().unwrap_or(&self.version.chart_version);
+        let version = if version.is_empty() { &self.version.tag } else { version };
         version.split("+content.").next().unwrap_or(version)
     }
 }

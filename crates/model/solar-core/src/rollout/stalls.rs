@@ -15,6 +15,7 @@ use super::tally::{MAX_NAMED, Tally, listed};
 use crate::delivery::State;
 use crate::delivery::reasons::RolloutReason;
 use crate::naming::object::ObjectName;
+use crate::reporting::wording::counted;
 
 impl<'a> Run<'a> {
     /// Records why the stage at `at` stalls, and the Targets that a person may skip.
@@ -169,7 +170,8 @@ impl<'a> Run<'a> {
             )
         } else if size < stage.min_targets {
             format!(
-                "has {size} Targets (minTargets: {}): add some, or correct its selector",
+                "has {} (minTargets: {}): add some, or correct its selector",
+                counted(size, "Target"),
                 stage.min_targets
             )
         } else {

@@ -81,7 +81,8 @@ pub(crate) fn message(
             "Its Targets return to {earlier} where that has passed their stage, or else to the stable revision"
         ),
     };
-    let remedy = if matches!(own, Known::Commit(_)) { "Revert it" } else { "Change the Release" };
+    let remedy =
+        if matches!(own, Known::Commit(_)) { "Revert the undone commit" } else { "Change the Release" };
     Some(format!("{kind} {name} {event}. {effect}. {remedy}, or {}", retry(stages)))
 }
 
@@ -98,10 +99,10 @@ mod tests {
         let failed = "It failed on fleet/a: out of memory.";
         let told = "Commit 8edd166 failed on fleet/a, and was taken back: out of memory.";
         for (revision, cause, pending, workloads, expected) in [
-            ("r2", failed, None, counts(2, 0), format!("{told} 2 of 2 Targets run commit cadc7bd. Revert it")),
-            ("r2", failed, Some(1), counts(2, 0), format!("{told} Its Targets return to commit cadc7bd. Revert it")),
-            ("r2", failed, None, counts(1, 1), format!("{told} Its Targets return to commit cadc7bd. Revert it")),
-            ("r2", failed, None, None, format!("{told} Its Targets return to commit cadc7bd. Revert it")),
+            ("r2", failed, None, counts(2, 0), format!("{told} 2 of 2 Targets run commit cadc7bd. Revert the undone commit")),
+            ("r2", failed, Some(1), counts(2, 0), format!("{told} Its Targets return to commit cadc7bd. Revert the undone commit")),
+            ("r2", failed, None, counts(1, 1), format!("{told} Its Targets return to commit cadc7bd. Revert the undone commit")),
+            ("r2", failed, None, None, format!("{told} Its Targets return to commit cadc7bd. Revert the undone commit")),
             (
                 "r3",
                 "`rollout undo` was run",

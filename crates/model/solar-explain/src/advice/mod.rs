@@ -391,6 +391,10 @@ pub fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) ->
             "status",
             stalled,
         ),
+        rolled_out::INVALID => ("Correct the field that the message names.", "status", stalled),
+        rolled_out::REVISION_NOT_STORED => {
+            ("Apply the CRDs and the roles of the controller's version.", "status", stalled)
+        }
         rolled_out::OUTSIDE_WINDOW => ("Wait for the window of the stage, or edit it.", "status", waits),
         rolled_out::AWAITING_APPROVAL if revision.is_some() => ("Approve the next stage.", "approve", waits),
         rolled_out::AWAITING_CHECK => (

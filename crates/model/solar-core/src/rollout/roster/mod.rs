@@ -98,6 +98,8 @@ struct Basis {
     content: Option<String>,
     /// The hash of the stages, and for each its gate and whether it has a window.
     stages: Option<(String, Vec<(Gate, bool)>)>,
+    /// Whether the Release has `spec.rollout`. Invalid stages keep its content from all Targets.
+    has_rollout: bool,
     /// Whether the rollout has `maxOffline`.
     tolerates_offline: bool,
     /// Whether the controller may not read some reports.
@@ -263,6 +265,7 @@ impl Roster {
             stages: stages.map(|stages| {
                 (stages.hash.clone(), stages.list.iter().map(|it| (it.gate, it.window.is_some())).collect())
             }),
+            has_rollout: release.rollout.is_some(),
             tolerates_offline: stages.is_some_and(|it| it.max_offline.is_some()),
             is_hidden,
         };
@@ -389,7 +392,7 @@ impl Roster {
             is_member && delivery.as_ref().is_some_and(|it| matches!(it.state, State::Failed(_)));
         self.failed.extend((count == Some(Count::Failed) || fails_with_other).then(|| name.clone()));
         let state = match &delivery {
-            Some(delivery) => WorkloadState::of(delivery, wanted, self.basis.stages.is_some()),
+            Some(delivery) => WorkloadState::of(delivery, wanted, self.basis.has_rollout),
             None if has_report => Some(WorkloadState::Updating),
             None => Some(WorkloadState::NotConfirmed),
         };
