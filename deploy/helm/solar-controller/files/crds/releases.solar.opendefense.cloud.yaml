@@ -588,6 +588,9 @@ spec:
                 maximum: 2147483647.0
                 minimum: -2147483648.0
                 type: integer
+              restartOnConfig:
+                description: "For `solar-controller build`: whether the Pods of manifests and overlays restart when a ConfigMap or Secret of their folder changes. It has no effect on a Helm chart."
+                type: boolean
               rollout:
                 description: >-
                   The stages in which a change reaches the Targets. Without it, all get a change
@@ -666,6 +669,17 @@ spec:
                     - Installed
                     - Rendered
                     type: string
+                  maxOffline:
+                    description: |-
+                      How many Targets of each stage may already be silent when a revision opens, such as `2` or `50%`. They get the
+                      revision once it is stable. Without it, they count for `maxSilent`.
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: >-
+                        maxOffline must be a number without quotes, or a whole percentage up to 100%,
+                        such as 5 or 10%
+                      rule: "[string(self)] != [self] || self.matches(r'^(100|[1-9]?[0-9])%$')"
                   paused:
                     default: false
                     description: Whether to keep the change from further Targets.
@@ -757,7 +771,7 @@ spec:
                         minTargets:
                           description: |-
                             The rollout stalls while the stage has fewer Targets. By default, a stage that never had one is skipped.
-                            `Safe` gives 1 to a stage with a selector.
+                            With 0, one Target of a later stage goes first instead. `Safe` gives 1 to a stage with a selector.
                           format: int32
                           maximum: 2147483647.0
                           minimum: 0.0
@@ -1037,6 +1051,8 @@ spec:
               rule: "!has(self.defaults) || has(self.targetNamespace) && self.targetNamespace != ''"
             - message: "the Release has not been built, and still has valuesFiles: apply the output of `solar-controller build` instead of this file"
               rule: "!has(self.valuesFiles)"
+            - message: "the Release has not been built, and still has restartOnConfig: apply the output of `solar-controller build` instead of this file"
+              rule: "!has(self.restartOnConfig)"
           status:
             default:
               observedGeneration: -1
@@ -1385,6 +1401,13 @@ spec:
                       - stage
                       type: object
                     type: array
+                  firstOpenTime:
+                    description: >-
+                      When the first revision after the stable one opened. Only a rollout with
+                      `maxOffline` records it.
+                    format: date-time
+                    nullable: true
+                    type: string
                   lastRequest:
                     description: >-
                       The id of the last request from `rollout undo` or `rollout resume` that was
@@ -1393,6 +1416,11 @@ spec:
                     type: string
                   next:
                     description: The revision of the spec, while it is being stored.
+                    nullable: true
+                    type: string
+                  openTime:
+                    description: When the revision opened. Only a rollout with `maxOffline` records it.
+                    format: date-time
                     nullable: true
                     type: string
                   passed:
@@ -1605,7 +1633,7 @@ spec:
                           minimum: -2147483648.0
                           type: integer
                         silent:
-                          description: Targets that are silent, suspended or without a report.
+                          description: Targets that are silent, offline, suspended or without a report.
                           format: int32
                           maximum: 2147483647.0
                           minimum: -2147483648.0
@@ -1772,6 +1800,12 @@ spec:
                   `status` show them.
                 nullable: true
                 properties:
+                  hold:
+                    description: >-
+                      The reason in `status.held` of the Target that the condition `Deliverable`
+                      names.
+                    nullable: true
+                    type: string
                   progress:
                     description: How many of its workloads are current, such as `2/3`.
                     nullable: true
