@@ -91,6 +91,13 @@ pub fn is_permanent_in(kubeconfig: &str) -> bool {
     claims.is_some_and(|it| it["kubernetes.io/serviceaccount/secret.name"].is_string())
 }
 
+/// Returns the uid of the ServiceAccount whose token `kubeconfig` has, whether or not that expires.
+pub(crate) fn account_uid_in(kubeconfig: &str) -> Option<String> {
+    let claims = claims(&token_in(kubeconfig)?)?;
+    let permanent = claims["kubernetes.io/serviceaccount/service-account.uid"].as_str();
+    permanent.or(claims["kubernetes.io"]["serviceaccount"]["uid"].as_str()).map(str::to_owned)
+}
+
 /// Returns the agent's Secret.
 pub fn secret(namespace: &str, kubeconfig: &str) -> Value {
     json!({

@@ -167,6 +167,7 @@ fn bad_input_and_a_dry_run_change_nothing() {
         (format!("{IMAGE} {LOGINS} --registry-config ../wrong.json"), "the login cannot push to"),
         (format!("{IMAGE} {LOGINS} --pull-config ../wrong.json"), "the login cannot pull from"),
         (format!("{IMAGE} --registry-config ../push.json"), "Pass one that can only pull with --pull-config"),
+        (format!("{IMAGE} {LOGINS} --pull-config ../push.json"), "is the login that pushes"),
         (format!("{IMAGE} {LOGINS} --pull-config pull.json"), "its secret could be committed"),
         (format!("{IMAGE} {LOGINS} --secrets-dir ../link/secrets"), "its secrets could be committed"),
         (format!("{IMAGE} {LOGINS} --signing-key ../short.key"), "too short"),
@@ -254,6 +255,10 @@ fn a_repeated_run_finishes_the_work_and_replaces_nothing() {
     user.changes_nothing(&format!("{INIT} --registry $REGISTRY/other"), 1, "correct --registry");
     user.changes_nothing(&format!("{INIT} --signing-key ../push.json"), 1, "replaces no key");
 
+    user.run("git mv fleet prod && git mv .github/workflows/fleet.yaml .github/workflows/deploy.yaml");
+    user.changes_nothing(&init, 0, "Left out fleet/defaults.yaml");
+    user.changes_nothing(&init, 0, "deploy.yaml already applies the fleet");
+
     user.run("kubectl delete secret signing -n fleet");
     user.changes_nothing(&init, 1, "restore the saved one with --signing-key");
     user.says(&format!("{init} --signing-key ../secrets/signing.key"), &["Created Secret fleet/signing."]);
@@ -287,6 +292,13 @@ fn an_open_registry_and_the_crds_of_kubectl_need_no_further_step() {
     });
     user.run(&format!("echo '{target}' | kubectl create -n team -f -"));
     user.run("kubectl wait target/edge -n team --for=jsonpath='{.status.certificates}' --timeout 100s");
+    user.run("kubectl delete registrybinding charts -n team && sed -i 's/plainHTTP: true/&\\n  layout: flat/' fleet/registry.yaml");
+    user.run("solar-controller init --registry $REGISTRY --plain-http -n team");
+    let stored = user.run("kubectl get registry/charts registrybinding/charts -n team -o yaml");
+    assert!(
+        !stored.contains("layout: flat"),
+        "an edit has reached the cluster without the pipeline: {stored}"
+    );
     user.says("kubectl get registry charts -n team -o yaml", &["plainHTTP: true", "name: signing"]);
     user.run("kubectl wait registry/charts -n team --for=condition=Ready --timeout 100s");
 }

@@ -300,7 +300,7 @@ fn connect_installs_an_agent_that_reports_and_renews_its_token_until_it_is_revok
     assert!(refusal(&of_pod, "get secret other").unwrap().contains("orbidden"));
 
     let (is_ok, said) = connect("new", &[]);
-    assert!(is_ok && said.contains("is connected") && !said.contains("Updated"), "{said}");
+    assert!(is_ok && said.contains("reports, but has not pulled") && !said.contains("Updated"), "{said}");
     assert!(stored() == renewed, "a valid token was replaced");
 
     let (controller, report) = (cluster.run("run", &[]), cluster.fleet("targetreports/new"));

@@ -195,6 +195,34 @@ fn a_cluster_that_was_set_up_by_hand_keeps_its_settings_until_they_are_reset() {
 }
 
 #[test]
+fn the_address_and_the_ca_of_a_lost_management_cluster_get_no_new_token() {
+    let Some(site) = Site::start("connect-rebuilt", "reader") else { return };
+    let secret = "/api/v1/namespaces/flux-system/secrets/solar-agent";
+    let stored = || -> Value {
+        let data = STANDARD.decode(site.0.get(secret).unwrap()["data"]["kubeconfig"].as_str().unwrap());
+        serde_saphyr::from_str(&String::from_utf8(data.unwrap()).unwrap()).unwrap()
+    };
+    site.apply("");
+    let address = stored()["clusters"].take();
+    let lose = |server: &Value| {
+        let mut old = stored();
+        old["clusters"][0]["cluster"] =
+            json!({ "server": server, "certificate-authority-data": "b2xk", "tls-server-name": "old" });
+        site.0.patch(secret, &json!({ "data": { "kubeconfig": STANDARD.encode(old.to_string()) } }));
+        site.kubectl("delete serviceaccount solar-agent-edge -n fleet");
+    };
+    lose(&address[0]["cluster"]["server"]);
+    assert!(site.apply("").contains("--server-ca changes"));
+    assert_eq!(stored()["clusters"], address);
+    lose(&json!("https://old.example.com"));
+    let before = stored();
+    assert_says(site.connect("--timeout=1s"), false, "--reset server");
+    assert!(stored() == before, "the agent's kubeconfig was changed");
+    site.apply("--reset server");
+    assert_eq!(stored()["clusters"], address);
+}
+
+#[test]
 fn a_refused_value_or_a_missing_right_stops_connect_before_it_writes() {
     let Some(site) = Site::start("connect-refused", "reader") else { return };
     let mut viewer: Value = serde_json::from_slice(&fs::read(site.0.path("kubeconfig")).unwrap()).unwrap();
@@ -242,6 +270,12 @@ fn a_cluster_gets_no_push_login_and_is_not_called_connected_until_it_can_pull() 
         site.connect(""),
         false,
         "cannot pull its charts: it lacks the Secret flux-system/charts-pull",
+    );
+
+    assert!(
+        site.connect("--dry-run --pull-secret charts-pull")
+            .1
+            .contains("pushes, with which one cluster could change all others. Give")
     );
 
     site.kubectl("delete secret charts-pull -n fleet");

@@ -1,4 +1,4 @@
-//! Tells a cluster that cannot pull from a cluster that has nothing to pull yet.
+//! Decides whether a failed fetch means that the cluster cannot pull, or only that it has no chart yet.
 
 /// The words of Flux for failures that come before the registry's answer.
 const BEFORE_AN_ANSWER: [&str; 7] = [

@@ -2,7 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use serde_json::Value;
+use solar_cluster::account;
 
 use crate::cluster::{Cluster, SECRET, eventually, text};
 use crate::files::scalar;
@@ -15,15 +16,7 @@ pub(crate) fn objects(manifests: &str, namespace: &str) -> Result<Vec<Value>, St
     let mut objects = solar_input::objects(
         &manifests.replace("namespace: fleet", &format!("namespace: {}", scalar(namespace))),
     )?;
-    objects.extend(ACCOUNTS.map(|account| {
-        let annotations = json!({ "kubernetes.io/service-account.name": account });
-        json!({
-            "apiVersion": "v1",
-            "kind": "Secret",
-            "metadata": { "name": secret(account), "namespace": namespace, "annotations": annotations },
-            "type": "kubernetes.io/service-account-token",
-        })
-    }));
+    objects.extend(ACCOUNTS.map(|it| account::token_secret(namespace, &secret(it), it)));
     Ok(objects)
 }
 
@@ -53,14 +46,7 @@ pub(crate) fn kubeconfig(
     account: &str,
     token: &str,
 ) -> Result<String, String> {
-    let config = json!({
-        "apiVersion": "v1",
-        "kind": "Config",
-        "clusters": [{ "name": "management", "cluster": address }],
-        "users": [{ "name": account, "user": { "token": token } }],
-        "contexts": [{ "name": "management", "context": { "cluster": "management", "user": account, "namespace": namespace } }],
-        "current-context": "management",
-    });
+    let config = account::kubeconfig(address, namespace, account, token);
     serde_saphyr::to_string(&config).map_err(|_| format!("cannot write the kubeconfig of {account}"))
 }
 

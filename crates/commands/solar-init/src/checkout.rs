@@ -1,15 +1,19 @@
-//! Reads the checkout, and adds files to it.
+//! Reads the checkout.
 
-use std::fs::{self, Permissions};
-use std::io::{self, ErrorKind, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::fs;
+use std::io::ErrorKind;
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use solar_process::git::{self, Git};
 
 use crate::cluster::OWN_API;
-use crate::files::{FOLDER, REGISTRY};
+use crate::files::{APPLY, FOLDER, REGISTRY};
+
+const UNREADABLE: &str = "git cannot read this checkout: check that `git status` works";
 
 /// The checkout around the working directory.
 pub(crate) struct Checkout {
@@ -23,6 +27,41 @@ pub(crate) struct Manifest {
     /// Its path within the checkout.
     pub path: PathBuf,
     pub objects: Vec<Value>,
+}
+
+/// The parts of a fleet that the checkout has, in any folder. A user may have moved or renamed the files of `init`.
+#[derive(Debug, Default)]
+pub(crate) struct Contents {
+    pub registries: Vec<Manifest>,
+    /// A file with a Release, or with defaults for Releases.
+    pub release: Option<PathBuf>,
+    /// A file that runs `apply`.
+    pub workflow: Option<PathBuf>,
+}
+
+impl Contents {
+    /// Notes the parts in one file. It need not be YAML, as with the templates of a chart.
+    fn add(&mut self, path: PathBuf, text: &str) -> Result<(), String> {
+        let lines = || text.lines().filter(|it| !it.trim_start().starts_with('#'));
+        let mut kinds = lines().flat_map(|it| it.split("kind").skip(1));
+        if text.contains(OWN_API)
+            && kinds.any(|it| it.trim_start_matches(['"', '\'', ':', ' ']).starts_with("Release"))
+        {
+            self.release.get_or_insert_with(|| path.clone());
+        }
+        if lines().any(|it| it.contains(APPLY)) {
+            self.workflow.get_or_insert_with(|| path.clone());
+        }
+        let is_own = path == Path::new(REGISTRY);
+        if is_own || (text.contains(OWN_API) && text.contains("hostname")) {
+            let objects =
+                solar_input::written_objects(text).map_err(|why| format!("{}: {why}", path.display()))?;
+            if is_own || objects.iter().any(|it| it["kind"] == "Registry") {
+                self.registries.push(Manifest { path, objects });
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Checkout {
@@ -48,41 +87,26 @@ impl Checkout {
         }
     }
 
-    /// Returns the files of the fleet that have a Registry. A user may have moved or renamed the one of `init`.
-    pub fn registries(&self) -> Result<Vec<Manifest>, String> {
-        let (mut folders, mut found) = (vec![PathBuf::from(FOLDER)], Vec::new());
-        while let Some(folder) = folders.pop() {
-            let failed = |error: io::Error| format!("cannot read {}: {error}", folder.display());
-            let entries = match fs::read_dir(self.top.join(&folder)) {
-                Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                entries => entries.map_err(failed)?,
-            };
-            for entry in entries {
-                let entry = entry.map_err(failed)?;
-                let path = folder.join(entry.file_name());
-                if entry.file_type().map_err(failed)?.is_dir() {
-                    folders.push(path);
-                } else if path.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json") {
-                    found.extend(self.manifest(path)?);
-                }
+    /// Searches all YAML and JSON files that git has, or would add.
+    pub async fn contents(&self) -> Result<Contents, String> {
+        let git = Git::at(&self.top);
+        let listed = git.run(&["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).await;
+        let listed = listed.map_err(|_| UNREADABLE)?;
+        let paths = listed.split(|it| *it == 0).map(|it| Path::new(OsStr::from_bytes(it)));
+        let mut contents = Contents::default();
+        for path in paths.chain([Path::new(REGISTRY)]).collect::<BTreeSet<_>>() {
+            let is_manifest = path.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json");
+            if !is_manifest || !self.top.join(path).is_file() {
+                continue;
+            }
+            match self.read(path) {
+                Ok(text) => contents.add(path.to_owned(), &text.unwrap_or_default())?,
+                Err(why) if path.starts_with(FOLDER) => return Err(why),
+                // Other folders may have encrypted or huge files, which `apply` could not read either.
+                Err(_) => {}
             }
         }
-        found.sort_by(|a, b| a.path.cmp(&b.path));
-        Ok(found)
-    }
-
-    fn manifest(&self, path: PathBuf) -> Result<Option<Manifest>, String> {
-        let text = self.read(&path)?.unwrap_or_default();
-        let is_own = path == Path::new(REGISTRY);
-        // Other files, such as the templates of a chart, need not be YAML.
-        let may_have_one = is_own || (text.contains(OWN_API) && text.contains("hostname"));
-        if !may_have_one {
-            return Ok(None);
-        }
-        let objects =
-            solar_input::written_objects(&text).map_err(|why| format!("{}: {why}", path.display()))?;
-        Ok((is_own || objects.iter().any(|it| it["kind"] == "Registry"))
-            .then_some(Manifest { path, objects }))
+        Ok(contents)
     }
 
     /// Fails if `git add` would take `file`, which has a secret.
@@ -104,11 +128,7 @@ impl Checkout {
     /// Returns the branch whose commits the workflow applies.
     pub async fn branch(&self) -> Result<String, String> {
         let git = Git::at(&self.top);
-        let ask = async |arguments: &[&str]| {
-            git.ask(arguments)
-                .await
-                .map_err(|_| "git cannot read this checkout: check that `git status` works")
-        };
+        let ask = async |arguments: &[&str]| git.ask(arguments).await.map_err(|_| UNREADABLE);
         let remote = ask(&["symbolic-ref", "--quiet", "refs/remotes/origin/HEAD"]).await?;
         let current = ask(&["symbolic-ref", "--quiet", "HEAD"]).await?;
         let usual =
@@ -131,26 +151,31 @@ pub(crate) fn check_writable(path: &Path) -> Result<(), String> {
         .map_err(|error| format!("cannot write {}: {}", path.display(), error.kind()))
 }
 
-/// Whether [`write`] may replace a file.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Existing {
-    Keep,
-    Replace,
-}
-
-/// Writes a whole file or nothing, so that a kill leaves no half of one. Its folder must exist.
-pub(crate) fn write(path: &Path, content: &[u8], mode: u32, existing: Existing) -> io::Result<()> {
-    let mut builder = tempfile::Builder::new();
-    let mut file =
-        builder.permissions(Permissions::from_mode(mode)).tempfile_in(path.parent().unwrap_or(path))?;
-    file.write_all(content)?;
-    file.as_file().sync_all()?;
-    let stored = if existing == Existing::Keep { file.persist_noclobber(path) } else { file.persist(path) };
-    stored.map(drop).map_err(|it| it.error)
-}
-
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn the_parts_of_a_fleet_are_recognized_in_any_file() {
+        for (text, expected) in [
+            ("apiVersion: API\nkind: Registry\nspec: {hostname: a}", [true, false, false]),
+            ("apiVersion: API\r\nkind: 'Release'\r\n", [false, true, false]),
+            (r#"{"apiVersion":"API","kind":"ReleaseDefaults"}"#, [false, true, false]),
+            ("apiVersion: API\nkind: Target\n# kind: Release", [false; 3]),
+            ("apiVersion: other.example/v1\nkind: Release", [false; 3]),
+            ("script: [solar-controller apply -f .]", [false, false, true]),
+            ("# For solar-controller apply.\n{{ if }}", [false; 3]),
+        ] {
+            let mut found = Contents::default();
+            found.add("a.yaml".into(), &text.replace("API", OWN_API)).unwrap();
+            assert_eq!(
+                [!found.registries.is_empty(), found.release.is_some(), found.workflow.is_some()],
+                expected,
+                "{text}"
+            );
+        }
+    }
+
     #[test]
     fn the_workflow_follows_the_default_branch() {
         for (remote, usual, current, expected) in [
@@ -159,7 +184,7 @@ mod tests {
             (None, "", Some("refs/heads/master"), "master"),
             (None, "", None, "main"),
         ] {
-            assert_eq!(super::default_branch(remote, usual, current), expected);
+            assert_eq!(default_branch(remote, usual, current), expected);
         }
     }
 }

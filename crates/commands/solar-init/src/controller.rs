@@ -13,7 +13,7 @@ const MONITORING: &str = "monitoring.coreos.com";
 /// How long after its last renewal a Lease shows a controller. It allows for a wrong clock.
 const LEASE_AGE: SignedDuration = SignedDuration::from_mins(2);
 
-/// What becomes of the controller.
+/// Whether the controller runs, or must be installed.
 pub(crate) enum Controller {
     /// It runs, as this Deployment or with this Lease.
     Runs(String),

@@ -11,7 +11,7 @@ spec:
   helm: {keep: [CustomResourceDefinition, Namespace, PersistentVolumeClaim]}
   rollout:
     # To freeze the fleet, add `paused: true` here.
-    # A change that keeps failing for this long is taken back.
+    # A change that keeps failing for this long is undone.
     undoAfter: 5m
     # This share of a stage may be offline when a change begins. Those clusters get it later.
     maxOffline: 50%

@@ -8,6 +8,8 @@ use crate::{Carried, Ci, Image};
 
 /// The folder that the workflow applies.
 pub(crate) const FOLDER: &str = "fleet";
+/// The command by which a workflow for the fleet is recognized.
+pub(crate) const APPLY: &str = "solar-controller apply";
 pub(crate) const REGISTRY: &str = "fleet/registry.yaml";
 pub(crate) const DEFAULTS: (&str, &str) = ("fleet/defaults.yaml", include_str!("defaults.yaml"));
 

@@ -39,6 +39,19 @@ impl Login {
         json!({ "auths": { host: entry } }).to_string()
     }
 
+    /// Fails if this login for the clusters is the one that pushes.
+    pub fn check_differs(&self, push: &Self) -> Result<(), String> {
+        if self.credentials != push.credentials {
+            return Ok(());
+        }
+        let delete =
+            if self.is_stored { format!("delete Secret {}, and ", self.secret) } else { String::new() };
+        Err(format!(
+            "the pull login is the login that pushes, so one cluster could block the updates of all others: {delete}pass a login \
+             that can only pull with --pull-config"
+        ))
+    }
+
     fn expires(&self) -> bool {
         match &self.credentials {
             Credentials::Anonymous => false,

@@ -5,8 +5,9 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Component, Path, PathBuf};
 
-use crate::Job;
-use crate::checkout::{self, Existing};
+use solar_input::write::{self, Existing};
+
+use crate::{Job, checkout};
 
 /// The file with the push login.
 pub(crate) const REGISTRY_CONFIG: &str = "registry-config.json";
@@ -52,7 +53,7 @@ impl Private {
     fn write(&self, name: &str, content: &[u8], existing: Existing) -> Result<(), String> {
         let file = self.folder.join(name);
         let folder = DirBuilder::new().recursive(true).mode(0o700).create(&self.folder);
-        let written = folder.and_then(|()| checkout::write(&file, content, 0o600, existing));
+        let written = folder.and_then(|()| write::whole(&file, content, 0o600, existing));
         written.map_err(|error| format!("cannot write {}: {error}", file.display()))
     }
 

@@ -66,7 +66,8 @@ pub(crate) fn in_checkout<'a>(
     // Registries for other hosts only serve as sources of charts.
     let rank = |it: &Value| (is_same(it), Settings::of(it).signing.is_some(), it["metadata"]["name"] == NAME);
     let registries = all.filter(|(_, it)| it["kind"] == "Registry" && rank(it) != (false, false, false));
-    let Some((file, registry)) = registries.max_by_key(|(_, it)| rank(it)) else {
+    let is_here = |it: &Value| ["", namespace].contains(&text(it, "/metadata/namespace"));
+    let Some((file, registry)) = registries.max_by_key(|(_, it)| (rank(it), is_here(it))) else {
         if manifests.iter().any(|it| it.path == Path::new(REGISTRY)) {
             return Err(format!(
                 "{REGISTRY} has no Registry for {hostname}: correct --registry, or rename that file"
@@ -84,7 +85,7 @@ pub(crate) fn in_checkout<'a>(
             "the Registry in {path} has {other}, not {hostname}: correct --registry, or that file"
         ));
     }
-    if !found.is_empty() && found != namespace {
+    if !is_here(registry) {
         return Err(format!("the Registry in {path} is in the namespace {found}: add --namespace {found}"));
     }
     if Settings::of(registry).push.is_empty() {
@@ -95,8 +96,22 @@ pub(crate) fn in_checkout<'a>(
     Ok(Some((file, registry)))
 }
 
+/// Returns whether the cluster's `stored` Registries include the `new` one. Fails if another one has its name or its hostname.
+pub(crate) fn is_stored(stored: &[Value], new: &Value) -> Result<bool, String> {
+    let hostname = |it: &Value| Hostname::parse(text(it, "/spec/hostname"));
+    let is_own = |it: &&Value| it["metadata"]["name"] == NAME;
+    if let Some(other) = stored.iter().find(|it| !is_own(it) && hostname(it) == hostname(new)) {
+        let (namespace, name) = (text(other, "/metadata/namespace"), text(other, "/metadata/name"));
+        return Err(format!(
+            "Registry {namespace}/{name} already has this hostname, and the checkout lacks it: save its manifest as {REGISTRY}, or \
+             choose another --namespace"
+        ));
+    }
+    stored.iter().find(is_own).map_or(Ok(false), |it| check_same(it, new).map(|()| true))
+}
+
 /// Fails if the cluster's Registry has other settings than the `new` one, because the first commit would replace them.
-pub(crate) fn check_same(stored: &Value, new: &Value) -> Result<(), String> {
+fn check_same(stored: &Value, new: &Value) -> Result<(), String> {
     let fields = |it: &Value| {
         let mut spec = it["spec"].as_object().cloned().unwrap_or_default();
         spec.retain(|_, value| *value != false);
@@ -139,6 +154,20 @@ mod tests {
             let files = [Manifest { path: path.into(), objects: solar_input::objects(&text).unwrap() }];
             let found = in_checkout(&files, "fleet", &Hostname::parse("r.example/a")).map(|it| it.is_some());
             assert!(format!("{found:?}").contains(expected), "{text}: {found:?}");
+        }
+    }
+
+    #[test]
+    fn a_registry_on_the_cluster_counts_under_any_name() {
+        let registry = |name: &str, hostname: &str| json!({ "metadata": { "name": name, "namespace": "fleet" }, "spec": { "hostname": hostname } });
+        for (name, hostname, expected) in [
+            (NAME, "r.example/a", "Ok(true)"),
+            (NAME, "r.example/b", "exists with other settings"),
+            ("main", "R.example/a/", "Registry fleet/main already has this hostname"),
+            ("hub", "hub.example", "Ok(false)"),
+        ] {
+            let found = is_stored(&[registry(name, hostname)], &registry(NAME, "r.example/a"));
+            assert!(format!("{found:?}").contains(expected), "{name}: {found:?}");
         }
     }
 

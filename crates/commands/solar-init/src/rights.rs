@@ -3,11 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::try_join_all;
-use k8s_openapi::api::authorization::v1::{
-    ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
-};
-use kube::api::{Api, PostParams};
+use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use serde_json::Value;
+use solar_cluster::access::may;
 
 use crate::cluster::Cluster;
 use crate::helm;
@@ -108,12 +106,8 @@ async fn is_allowed(cluster: Cluster<'_>, right: &Right) -> Result<bool, String>
         verb: Some(verb),
         ..ResourceAttributes::default()
     };
-    let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };
-    let (api, review) =
-        (Api::all(cluster.0.client.clone()), SelfSubjectAccessReview { spec, ..Default::default() });
-    let answer = cluster.send(async || api.create(&PostParams::default(), &review).await).await;
-    let answer = answer.map_err(|problem| cluster.failed("check your rights", problem))?;
-    Ok(answer.status.is_some_and(|it| it.allowed))
+    let answer = cluster.send(async || may(&cluster.0.client, attributes.clone()).await).await;
+    answer.map_err(|problem| cluster.failed("check your rights", problem))
 }
 
 fn list(missing: &[&Right]) -> String {

@@ -5,15 +5,17 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use kube::api::ListParams;
 use oci_registry::Credentials;
 use serde_json::{Map, Value, json};
+use solar_input::write::{self, Existing};
 use solar_terminal::warning;
 
 use crate::accounts::{self, ACCOUNTS};
-use crate::checkout::{self, Checkout, Existing, Manifest};
+use crate::checkout::{self, Checkout, Contents, Manifest};
 use crate::cluster::{Cluster, NAMESPACE, OWN_API, SECRET, identity, shown, text};
 use crate::controller::Controller;
-use crate::files::{self, Workflow};
+use crate::files::{self, APPLY, Workflow};
 use crate::key::{self, Entries, Source};
 use crate::logins::{Login, Trial};
 use crate::private::{Private, REGISTRY_CONFIG};
@@ -21,8 +23,6 @@ use crate::registry::{self, Settings};
 use crate::{CREATE, Job, remaining, rights, say};
 
 const DOCKER_CONFIG: (&str, &str) = ("kubernetes.io/dockerconfigjson", ".dockerconfigjson");
-/// The command by which a workflow for the fleet is recognized.
-const APPLY: &str = "solar-controller apply";
 
 /// A call of `init` that has passed all checks.
 pub struct Setup<'a> {
@@ -45,6 +45,8 @@ struct WantedFile {
     text: String,
     /// The text that the checkout has there.
     present: Option<String>,
+    /// Why the file must not be added, because the fleet is older than this call.
+    obstacle: Option<String>,
 }
 
 /// The fleet's Registry.
@@ -58,10 +60,9 @@ struct FleetRegistry {
 }
 
 impl FleetRegistry {
-    async fn find(job: &Job<'_>, checkout: &Checkout) -> Result<Self, String> {
-        let (cluster, namespace, manifests) =
-            (Cluster(job.connection), job.namespace, checkout.registries()?);
-        if let Some((manifest, found)) = registry::in_checkout(&manifests, namespace, job.registry)? {
+    async fn find(job: &Job<'_>, manifests: &[Manifest]) -> Result<Self, String> {
+        let (cluster, namespace) = (Cluster(job.connection), job.namespace);
+        if let Some((manifest, found)) = registry::in_checkout(manifests, namespace, job.registry)? {
             let (path, settings) = (manifest.path.display(), Settings::of(found));
             if job.plain_http && !settings.plain_http {
                 return Err(format!(
@@ -85,9 +86,9 @@ impl FleetRegistry {
         let settings = Settings::new(job.registry, job.plain_http, has_pull_login);
         let text = files::registry(namespace, job.registry, &settings);
         let manifest = Manifest { path: files::REGISTRY.into(), objects: solar_input::objects(&text)? };
-        let stored = cluster.get((OWN_API, "Registry"), namespace, registry::NAME).await?;
-        stored.iter().try_for_each(|it| registry::check_same(it, &manifest.objects[0]))?;
-        Ok(Self { manifest, new_file: Some(text), settings, exists: stored.is_some() })
+        let stored = cluster.list((OWN_API, "Registry"), namespace, &ListParams::default()).await?;
+        let exists = registry::is_stored(&stored.unwrap_or_default(), &manifest.objects[0])?;
+        Ok(Self { manifest, new_file: Some(text), settings, exists })
     }
 }
 
@@ -101,6 +102,7 @@ impl<'a> Setup<'a> {
         for file in [job.push_file, job.pull_file, job.signing_key].into_iter().flatten() {
             runtime.block_on(checkout.check_private(file))?;
         }
+        let contents = runtime.block_on(checkout.contents())?;
         let accounts = accounts::objects(job.carried.accounts, namespace)?;
         let (registry, key) = runtime.block_on(async {
             rights::check(cluster, rights::for_fleet(namespace, &accounts), "set up the fleet").await?;
@@ -113,11 +115,11 @@ impl<'a> Setup<'a> {
                     return Err(format!("the namespace {namespace} is being deleted: wait until it is gone"));
                 }
             }
-            let registry = FleetRegistry::find(job, &checkout).await?;
+            let registry = FleetRegistry::find(job, &contents.registries).await?;
             let key = find_key(job, &registry).await?;
             Ok((registry, key))
         })?;
-        let files = wanted_files(job, &checkout, &registry, &branch)?;
+        let files = wanted_files(job, &checkout, &contents, &registry, &branch)?;
         let controller = Controller::find(job)?;
         let (push, pull) = try_logins(job, &registry.settings)?;
         Ok(Self { job, checkout, private, branch, controller, registry, push, pull, key, accounts, files })
@@ -137,15 +139,7 @@ impl<'a> Setup<'a> {
         }
         job.report(["Saved", "save"], format!("the secrets in {}", self.private.folder.display()));
         self.write_files()?;
-        // Later changes of the file belong to the pipeline, which has them reviewed.
-        if runtime.block_on(self.lacks_registry())? {
-            let path = &self.registry.manifest.path;
-            if job.is_dry_run {
-                say(&format!("Would apply {}.", path.display()));
-            } else {
-                apply(&self.checkout.top.join(path))?;
-            }
-        }
+        self.apply_missing(apply)?;
         if job.is_dry_run {
             say("This was a dry run, so nothing was changed.");
         } else {
@@ -220,7 +214,11 @@ impl<'a> Setup<'a> {
     }
 
     fn write_files(&self) -> Result<(), String> {
-        for WantedFile { path, text, present } in &self.files {
+        for WantedFile { path, text, present, obstacle } in &self.files {
+            if let Some(why) = obstacle {
+                say(&format!("Left out {path}, because {why}."));
+                continue;
+            }
             match present {
                 Some(present) if present.lines().eq(text.lines()) => {}
                 Some(present) if text.contains(APPLY) && !present.contains(APPLY) => warning(&format!(
@@ -231,8 +229,8 @@ impl<'a> Setup<'a> {
                     if !self.job.is_dry_run {
                         let file = self.checkout.top.join(path);
                         let folder = fs::create_dir_all(file.parent().unwrap_or(&file));
-                        let written = folder
-                            .and_then(|()| checkout::write(&file, text.as_bytes(), 0o666, Existing::Keep));
+                        let written =
+                            folder.and_then(|()| write::whole(&file, text.as_bytes(), 0o666, Existing::Keep));
                         written.map_err(|error| format!("cannot write {path}: {error}"))?;
                     }
                     self.job.report(["Wrote", "write"], path);
@@ -242,18 +240,44 @@ impl<'a> Setup<'a> {
         Ok(())
     }
 
-    /// Returns whether the cluster lacks a Registry or a RegistryBinding of the Registry's file.
-    async fn lacks_registry(&self) -> Result<bool, String> {
-        for object in &self.registry.manifest.objects {
+    /// Applies the Registries and RegistryBindings of the Registry's file that the cluster lacks. All other changes belong to the
+    /// pipeline, which has them reviewed.
+    fn apply_missing(&self, apply: impl FnOnce(&Path) -> Result<(), String>) -> Result<(), String> {
+        let (job, Manifest { path, objects }) = (self.job, &self.registry.manifest);
+        let mut missing = Vec::new();
+        for object in objects {
             let (kind, namespace, name) = identity(object);
-            let namespace = if namespace.is_empty() { self.job.namespace } else { namespace };
-            if kind.1.starts_with("Registry")
-                && Cluster(self.job.connection).get(kind, namespace, name).await?.is_none()
+            let namespace = if namespace.is_empty() { job.namespace } else { namespace };
+            if [(OWN_API, "Registry"), (OWN_API, "RegistryBinding")].contains(&kind)
+                && job
+                    .connection
+                    .runtime
+                    .block_on(Cluster(job.connection).get(kind, namespace, name))?
+                    .is_none()
             {
-                return Ok(true);
+                missing.push(object);
+                if job.is_dry_run {
+                    say(&format!("Would apply {} of {}.", shown(kind, namespace, name), path.display()));
+                }
             }
         }
-        Ok(false)
+        if missing.is_empty() || job.is_dry_run {
+            return Ok(());
+        }
+        // `apply` can only compare a file of the checkout with the set's commit.
+        if missing.len() == objects.len() {
+            return apply(&self.checkout.top.join(path));
+        }
+        let list = json!({ "apiVersion": "v1", "kind": "List", "items": missing });
+        let part = tempfile::Builder::new().suffix(".json").tempfile();
+        let part = part.and_then(|it| fs::write(it.path(), list.to_string()).map(|()| it));
+        let part = part.map_err(|error| format!("cannot write a temporary file: {error}"))?;
+        apply(part.path()).map_err(|_| {
+            format!(
+                "cannot apply the missing objects of {}. If the fleet has a pipeline, run that first",
+                path.display()
+            )
+        })
     }
 }
 
@@ -281,6 +305,7 @@ async fn find_key(job: &Job<'_>, registry: &FleetRegistry) -> Result<Option<Sour
 fn wanted_files(
     job: &Job<'_>,
     checkout: &Checkout,
+    contents: &Contents,
     registry: &FleetRegistry,
     branch: &str,
 ) -> Result<Vec<WantedFile>, String> {
@@ -293,17 +318,26 @@ fn wanted_files(
         plain_http,
         branch,
     });
+    let has_releases = contents.release.as_ref().map(|it| {
+        format!(
+            "it could change the Releases or hide the defaults in {}. See `solar-controller docs defaults`",
+            it.display()
+        )
+    });
+    let has_workflow =
+        contents.workflow.as_ref().map(|it| format!("{} already applies the fleet", it.display()));
     let wanted = [
-        registry.new_file.clone().map(|it| (files::REGISTRY, it)),
-        Some((files::DEFAULTS.0, files::DEFAULTS.1.to_owned())),
-        workflow.map(|it| it.file(job.carried)),
+        registry.new_file.clone().map(|it| ((files::REGISTRY, it), None)),
+        Some(((files::DEFAULTS.0, files::DEFAULTS.1.to_owned()), has_releases)),
+        workflow.map(|it| (it.file(job.carried), has_workflow)),
     ];
-    let compared = wanted.into_iter().flatten().map(|(path, text)| {
+    let compared = wanted.into_iter().flatten().map(|((path, text), obstacle)| {
         let present = checkout.read(Path::new(path))?;
-        if present.is_none() {
+        let obstacle = obstacle.filter(|_| present.is_none());
+        if present.is_none() && obstacle.is_none() {
             checkout::check_writable(&checkout.top.join(path))?;
         }
-        Ok(WantedFile { path, text, present })
+        Ok(WantedFile { path, text, present, obstacle })
     });
     compared.collect()
 }
@@ -323,7 +357,7 @@ fn try_logins(job: &Job<'_>, settings: &Settings) -> Result<(Login, Option<Login
             (Credentials::Anonymous, None) => Err(format!(
                 "the Registry names the pull Secret {name}, which is missing: pass a login that can only pull with --pull-config"
             )),
-            _ => Ok(login),
+            _ => login.check_differs(&push).map(|()| login),
         }
     });
     let pull = pull.transpose()?;

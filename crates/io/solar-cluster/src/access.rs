@@ -6,7 +6,10 @@ use http::header::{self, AUTHORIZATION};
 use http::uri::Authority;
 use http::{HeaderMap, HeaderValue, Request};
 use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
-use k8s_openapi::api::authorization::v1::{SubjectAccessReview, SubjectAccessReviewSpec};
+use k8s_openapi::api::authorization::v1::{
+    ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec, SubjectAccessReview,
+    SubjectAccessReviewSpec,
+};
 use kube::api::PostParams;
 use kube::client::Body;
 use kube::{Api, Client};
@@ -31,6 +34,14 @@ pub async fn is_allowed(
     let UserInfo { username, groups, uid, extra } = user.clone();
     let spec = SubjectAccessReviewSpec { user: username, groups, uid, extra, ..request };
     let review = SubjectAccessReview { spec, ..Default::default() };
+    let reviewed = Api::all(client.clone()).create(&PostParams::default(), &review).await?;
+    Ok(reviewed.status.is_some_and(|status| status.allowed))
+}
+
+/// Returns whether the user of `client` may do `action`.
+pub async fn may(client: &Client, action: ResourceAttributes) -> Result<bool, kube::Error> {
+    let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(action), ..Default::default() };
+    let review = SelfSubjectAccessReview { spec, ..Default::default() };
     let reviewed = Api::all(client.clone()).create(&PostParams::default(), &review).await?;
     Ok(reviewed.status.is_some_and(|status| status.allowed))
 }

@@ -3,6 +3,7 @@
 //! This crate is internal, so its items can change with any release.
 
 pub mod access;
+pub mod account;
 
 use kube::api::Patch;
 use kube::{Api, Client};

@@ -1,8 +1,9 @@
-//! Reads the files and manifests that the user names, in the encodings in which people save them.
+//! Reads the files and manifests that the user names, in the encodings in which people save them. Also writes whole files.
 //!
 //! This crate is internal, so its items can change with any release.
 
 pub mod filters;
+pub mod write;
 mod yaml;
 
 use std::fs::File;

@@ -7,16 +7,14 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use k8s_openapi::api::authorization::v1::{
-    ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec,
-};
+use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
 use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::{GROUP, Target, TargetReport, TargetReportSpec};
-use solar_cluster::{Connection, get};
+use solar_cluster::{Connection, access, account, get};
 use solar_core::naming::fit::fit;
 use solar_core::naming::object::ObjectName;
 use solar_terminal::{duration, say, warn};
@@ -217,11 +215,8 @@ impl<'a> Account<'a> {
             name: Some(self.name.name.to_string()),
             ..ResourceAttributes::default()
         };
-        let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(action), ..Default::default() };
-        let review = SelfSubjectAccessReview { spec, ..Default::default() };
-        let answer = Api::all(self.connection.client.clone()).create(&PostParams::default(), &review).await;
         // Without an answer, the request for the token decides.
-        if answer.is_ok_and(|it| it.status.is_some_and(|it| !it.allowed)) {
+        if matches!(access::may(&self.connection.client, action).await, Ok(false)) {
             return Err(format!(
                 "cannot get a token for ServiceAccount {}: you may not create serviceaccounts/token",
                 self.name
@@ -240,9 +235,15 @@ impl<'a> Account<'a> {
     }
 
     fn token_secret(&self) -> Value {
-        let mut secret = self.object::<Secret>(json!({ "type": "kubernetes.io/service-account-token" }));
-        secret["metadata"]["annotations"] = json!({ "kubernetes.io/service-account.name": self.name.name });
+        let mut secret = account::token_secret(&self.name.namespace, &self.name.name, &self.name.name);
+        secret["metadata"]["labels"] = json!({ "app.kubernetes.io/name": NAME });
         secret
+    }
+
+    /// Returns whether the management cluster shows that this account does not have `uid`.
+    pub async fn lacks_uid(&self, uid: &str) -> bool {
+        let found = self.api::<ServiceAccount>().get_opt(&self.name.name).await;
+        found.is_ok_and(|it| it.and_then(|it| it.metadata.uid).as_deref() != Some(uid))
     }
 
     /// Creates what is missing, and returns the uid of the ServiceAccount.
@@ -306,17 +307,7 @@ impl<'a> Account<'a> {
 
     /// Returns the agent's kubeconfig.
     pub fn kubeconfig(&self, address: &kube::config::Cluster, token: &str) -> Result<String, String> {
-        yaml(&json!({
-            "apiVersion": "v1",
-            "kind": "Config",
-            "clusters": [{ "name": "management", "cluster": address }],
-            "users": [{ "name": NAME, "user": { "token": token } }],
-            "contexts": [{
-                "name": "management",
-                "context": { "cluster": "management", "user": NAME, "namespace": self.name.namespace },
-            }],
-            "current-context": "management",
-        }))
+        yaml(&account::kubeconfig(address, &self.name.namespace, NAME, token))
     }
 
     async fn revoke(&self) -> Result<(), String> {

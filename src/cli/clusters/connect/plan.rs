@@ -13,9 +13,10 @@ use solar_cluster::explain;
 use solar_core::target_report::{CachedReport, standing};
 use solar_core::targets::CachedTarget;
 
-use super::settings::{self, Installed, Setting, Settings};
+use super::settings::{self, Installed, Login, Setting, Settings};
 use super::target_file::TargetFile;
 use super::{Job, checks, delivered, note, warning};
+use crate::agent::token;
 use crate::cli::clusters::agent::manifests::is_in_chart;
 use crate::cli::clusters::bootstrap::{self, BootstrapArgs, Objects};
 use crate::cli::clusters::trust;
@@ -136,7 +137,11 @@ impl Job<'_> {
         let image = images.and_then(checks::only_image);
         let defaults = Settings::defaults(args.connect.address().await?, image.clone().ok());
         let present = Settings::of(installed, &defaults);
-        let wanted = present.with(args, &defaults)?;
+        let login = match installed.kubeconfig.as_deref().and_then(token::account_uid_in) {
+            Some(uid) if self.account.lacks_uid(&uid).await => Login::Unknown,
+            _ => Login::Plausible,
+        };
+        let wanted = present.with(args, &defaults, login)?;
         match image {
             Err(why) if wanted.image.is_none() => {
                 return Err(format!(

@@ -44,13 +44,22 @@ impl Job<'_> {
     /// # Errors
     /// Says why it must not be copied unasked.
     async fn original(&self, name: &str, registries: &[Registry]) -> Result<Secret, String> {
-        let beside =
-            |registry: &Registry, name: &str| ObjectName::new(registry.namespace().unwrap_or_default(), name);
         let naming = registries.iter().rfind(|it| it.spec.target_pull_secret_name.as_deref() == Some(name));
         let name =
             beside(naming.ok_or("it is not the pull Secret of a Registry of the Target's namespace")?, name);
         let secret: Secret = get(self.management, &name).await?;
         docker_config(&secret).ok_or_else(|| format!("Secret {name} has no valid {DOCKER_CONFIG}"))?;
+        self.check_pull_only(&name, &secret, registries).await?;
+        Ok(secret)
+    }
+
+    /// Fails if the Secret `name` may have the login with which one of the `registries` pushes.
+    async fn check_pull_only(
+        &self,
+        name: &ObjectName,
+        secret: &Secret,
+        registries: &[Registry],
+    ) -> Result<(), String> {
         let pushing =
             registries.iter().filter_map(|it| Some(beside(it, &it.spec.solar_secret_ref.as_ref()?.name)));
         for push in pushing.collect::<BTreeSet<_>>() {
@@ -59,28 +68,26 @@ impl Job<'_> {
                 let why = explain(&format!("Secret {push}"), &self.management.url, &error.into());
                 format!("Secret {name} may have the login that pushes ({why})")
             })?;
-            if push == name || found.is_some_and(|it| shares_login(&secret, &it)) {
+            if push == *name || found.is_some_and(|it| shares_login(secret, &it)) {
                 return Err(format!(
                     "Secret {name} has the login that pushes, with which one cluster could change all others"
                 ));
             }
         }
-        Ok(secret)
+        Ok(())
     }
 
     /// Returns the copies of the Secrets in `--pull-secret`, by their name on the cluster.
     async fn named_copies(&self, registries: &[Registry]) -> Result<BTreeMap<String, Value>, String> {
         let mut copies = BTreeMap::new();
         for name in &self.args.pull_secret {
-            let secret: Secret = get(self.management, &self.name.sibling(name.as_str())).await?;
+            let full_name = self.name.sibling(name.as_str());
+            let secret: Secret = get(self.management, &full_name).await?;
             let config = docker_config(&secret).ok_or_else(|| {
                 format!("Secret {name} has no valid {DOCKER_CONFIG}: create it with `kubectl create secret docker-registry`")
             })?;
-            if registries.iter().filter_map(|it| it.spec.solar_secret_ref.as_ref()).any(|it| it.name == *name)
-            {
-                warning(&format!(
-                    "Secret {name} has push credentials. Give clusters a user that can only pull"
-                ));
+            if let Err(why) = self.check_pull_only(&full_name, &secret, registries).await {
+                warning(&format!("{why}. Give clusters a user that can only pull"));
             }
             let copy_name = checks::name_on_cluster(name, &config, registries)?;
             // The documented way to change a pull password delivers an immutable Secret. Kubernetes would refuse to overwrite it
@@ -112,6 +119,10 @@ impl Job<'_> {
             "data": { DOCKER_CONFIG: STANDARD.encode(entry(secret, DOCKER_CONFIG).unwrap_or_default()) },
         })
     }
+}
+
+fn beside(registry: &Registry, name: &str) -> ObjectName {
+    ObjectName::new(registry.namespace().unwrap_or_default(), name)
 }
 
 fn entry<'s>(secret: &'s Secret, key: &str) -> Option<&'s [u8]> {

@@ -38,6 +38,15 @@ impl Setting {
     }
 }
 
+/// What the management cluster knows about the agent's present login.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Login {
+    /// Nothing shows that it is from another management cluster.
+    Plausible,
+    /// Its account does not exist here.
+    Unknown,
+}
+
 /// The objects of a cluster that hold its settings.
 #[derive(Default)]
 pub(super) struct Installed {
@@ -136,10 +145,14 @@ impl Settings {
     /// Returns these settings after `--reset`, and then with the other flags.
     ///
     /// # Errors
-    /// If `--server-ca` or `--proxy` cannot be used.
-    pub fn with(&self, args: &ConnectClusterArgs, defaults: &Self) -> Result<Self, String> {
+    /// If `--server-ca` or `--proxy` cannot be used, or if the address may be that of another management cluster.
+    pub fn with(&self, args: &ConnectClusterArgs, defaults: &Self, login: Login) -> Result<Self, String> {
         let mut kept = self.clone();
         args.reset.iter().for_each(|setting| kept.take(*setting, defaults));
+        if self.has_outdated_ca(args, defaults, login)? {
+            kept.take(Setting::ServerCa, defaults);
+            kept.address.tls_server_name.clone_from(&defaults.address.tls_server_name);
+        }
         let (access, given) = (&args.access, &args.agent_options);
         if !given.tolerations.is_empty() {
             kept.agent.tolerations.clone_from(&given.tolerations);
@@ -161,6 +174,34 @@ impl Settings {
             read_only: args.read_only || kept.read_only,
             agent: kept.agent,
         })
+    }
+
+    /// Returns whether the CA of the user's kubeconfig replaces this one. A CA belongs to one address of one management cluster.
+    fn has_outdated_ca(
+        &self,
+        args: &ConnectClusterArgs,
+        defaults: &Self,
+        login: Login,
+    ) -> Result<bool, String> {
+        let (present, own) = (&self.address, &defaults.address);
+        let named = args.access.server.as_ref().map(|it| it.as_str().trim_end_matches('/'));
+        let named = named.or(own.server.as_deref().filter(|_| args.reset.contains(&Setting::Server)));
+        // With the same CA, the account was only revoked.
+        let has_same_ca =
+            own.certificate_authority_data.is_some() && !self.differs(defaults, Setting::ServerCa);
+        let is_foreign = login == Login::Unknown && !has_same_ca;
+        if is_foreign && named.is_none() && present.server != own.server {
+            let (old, new) = (self.shown(Setting::Server), defaults.shown(Setting::Server));
+            return Err(format!(
+                "this management cluster does not know the agent's login, so the agent's address may belong to another one. \
+                 Pass --server {old} to keep that address, or --reset server for {new}"
+            ));
+        }
+        let has_moved = named.is_some_and(|it| Some(it) != present.server.as_deref());
+        // A proxy may show a certificate of its own.
+        let is_like_own = present.server == own.server && present.proxy_url.is_none();
+        // A kubeconfig without verification must not turn off that of the agent.
+        Ok((is_foreign || has_moved || is_like_own) && own.insecure_skip_tls_verify != Some(true))
     }
 
     /// Takes one setting from `other`.
@@ -333,15 +374,57 @@ mod tests {
         installed(&json!({ "iat": 0, "exp": 7_200, "kubernetes.io": account }))
     }
 
-    fn said(installed: &Installed, flags: &str) -> Vec<String> {
+    fn args(flags: &str) -> ConnectClusterArgs {
         let line = ["connect", "a", "--cluster-context=a"].into_iter().chain(flags.split_whitespace());
         let matches = ConnectClusterArgs::augment_args(clap::Command::new("connect")).get_matches_from(line);
+        ConnectClusterArgs::from_arg_matches(&matches).unwrap()
+    }
+
+    fn said(installed: &Installed, flags: &str) -> Vec<String> {
         let own = serde_json::from_value(json!({ "server": "https://inner.example" })).unwrap();
         let defaults = Settings::defaults(own, Some("agent:2".to_owned()));
         let present = Settings::of(installed, &defaults);
-        let wanted =
-            present.with(&ConnectClusterArgs::from_arg_matches(&matches).unwrap(), &defaults).unwrap();
+        let wanted = present.with(&args(flags), &defaults, Login::Plausible).unwrap();
         sentences(installed, [&defaults, &present, &wanted])
+    }
+
+    #[test]
+    fn a_ca_only_stays_with_its_address_and_its_management_cluster() {
+        use Login::{Plausible, Unknown};
+        let at = |host: &str, ca: &str| {
+            let address = json!({ "server": format!("https://{host}"), "certificate-authority-data": ca, "tls-server-name": ca });
+            Settings::defaults(serde_json::from_value(address).unwrap(), None)
+        };
+        let mut proxied = at("own", "old");
+        proxied.address.proxy_url = Some("http://proxy".to_owned());
+        let mut own = at("own", "new");
+        for (present, login, flags, expected) in [
+            (at("own", "old"), Unknown, "", "https://own new new"),
+            (at("own", "old"), Plausible, "", "https://own new new"),
+            (proxied.clone(), Plausible, "", "https://own old old"),
+            (proxied, Unknown, "", "https://own new new"),
+            (at("outer", "old"), Plausible, "", "https://outer old old"),
+            (at("outer", "old"), Plausible, "--server=https://outer", "https://outer old old"),
+            (at("outer", "old"), Plausible, "--server=https://next", "https://next new new"),
+            (
+                at("outer", "old"),
+                Unknown,
+                "",
+                "--server https://outer to keep that address, or --reset server",
+            ),
+            (at("outer", "old"), Unknown, "--server=https://outer", "https://outer new new"),
+            (at("outer", "old"), Unknown, "--reset=server", "https://own new new"),
+            (at("outer", "new"), Unknown, "", "https://outer new new"),
+        ] {
+            let found = present.with(&args(flags), &own, login).map(|Settings { address: it, .. }| {
+                [it.server, it.certificate_authority_data, it.tls_server_name].map(Option::unwrap).join(" ")
+            });
+            let found = found.unwrap_or_else(|why| why);
+            assert!(found.contains(expected), "{login:?} {flags}: {expected}: {found}");
+        }
+        own.address.insecure_skip_tls_verify = Some(true);
+        let kept = at("own", "old").with(&args(""), &own, Plausible).unwrap();
+        assert_eq!(kept.address.insecure_skip_tls_verify, None);
     }
 
     #[test]

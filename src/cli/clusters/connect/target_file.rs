@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use solar_api::names::{LAST_APPLIED_ANNOTATION, SET_LABEL};
 use solar_api::{GROUP, Target};
 use solar_core::naming::object::ObjectName;
+use solar_input::write::{self, Existing};
 
 use super::{note, warning};
 use crate::cli::clusters::agent::account::yaml;
@@ -103,17 +104,16 @@ impl TargetFile {
 
     /// Replaces the file in one step, so that a kill leaves no half of it.
     pub fn write(&self, text: &str) -> Result<(), String> {
-        let draft = self.path.with_extension("tmp");
-        let written = self.path.parent().map_or(Ok(()), fs::create_dir_all);
+        let folder = self.path.parent().map_or(Ok(()), fs::create_dir_all);
         let written =
-            written.and_then(|()| fs::write(&draft, text)).and_then(|()| fs::rename(&draft, &self.path));
+            folder.and_then(|()| write::whole(&self.path, text.as_bytes(), 0o666, Existing::Replace));
         written.map_err(|error| format!("cannot write {}: {error}", self.path.display()))?;
         note(&format!("Wrote {}. Commit it for `apply`.", self.path.display()));
         Ok(())
     }
 }
 
-/// Returns `target` without what the API server, the controller and the commands have added.
+/// Returns `target` without the fields that the API server, the controller and the commands have added.
 pub(super) fn portable(target: &Target) -> Target {
     // When `apply` adopts an object, it removes the fields from `kubectl apply` that the manifest lacks.
     let applied =

@@ -87,13 +87,13 @@ impl Job<'_> {
         }
     }
 
-    /// Fails if Flux cannot pull the bootstrap charts at `url`.
+    /// Fails if Flux cannot pull the bootstrap charts at `url`. Returns whether it has tried.
     pub(super) async fn wait_for_pull(
         &self,
         url: &str,
         has_new_login: bool,
         deadline: Duration,
-    ) -> Result<(), String> {
+    ) -> Result<bool, String> {
         let (name, cluster, kind) = (self.name, &self.cluster, flux::oci_repositories());
         let failed = |why: &str| {
             escape::line(&format!(
@@ -138,7 +138,7 @@ impl Job<'_> {
                 Pull::Failed(why) if cannot_pull(why, has_chart) => return Err(failed(why)),
                 Pull::Failed(why) if why.contains("NAME_UNKNOWN") => note("There is no chart to pull yet."),
                 Pull::Failed(why) => note(&format!(
-                    "There is no chart to pull yet, so it is open whether the cluster's login works. `doctor` checks that once \
+                    "There is no chart to pull yet, so the cluster's login is untested. `doctor` checks it once \
                      there is one. Flux says: {why}"
                 )),
                 Pull::Untried => warning(
@@ -146,12 +146,12 @@ impl Job<'_> {
                 ),
                 Pull::Succeeded => {}
             }
-            return Ok(());
+            return Ok(Pull::of(&source) != Pull::Untried);
         }
     }
 
-    /// Says that the cluster is connected, and what else its `report` shows.
-    pub(super) fn conclude(&self, target: &Target, report: TargetReport) {
+    /// Says whether the cluster is connected, and what else its `report` shows.
+    pub(super) fn conclude(&self, target: &Target, report: TargetReport, has_tried_to_pull: bool) {
         let has_chart = target.status.as_ref().is_some_and(|it| it.chart_url.is_some());
         // The report may be older than Flux's last attempt to pull.
         let is_problem =
@@ -160,7 +160,11 @@ impl Job<'_> {
             let why = chart.message.unwrap_or_default();
             warning(&format!("the bootstrap chart is {}: {why}", chart.state.as_str()));
         }
-        note(&format!("Target {} is connected: its cluster reports.", self.name));
+        note(&if has_tried_to_pull {
+            format!("Target {} is connected: its cluster reports.", self.name)
+        } else {
+            format!("The cluster of Target {} reports, but has not pulled.", self.name)
+        });
     }
 }
 

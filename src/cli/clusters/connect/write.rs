@@ -92,8 +92,8 @@ impl Job<'_> {
         let deadline = self.clock.elapsed().saturating_add(self.args.timeout);
         let outdated = earlier.map(|it| it.0).filter(|_| needs_new_report);
         let report = self.wait_for_report(&target, outdated, owns_pod, deadline).await?;
-        self.wait_for_pull(&plan.url, has_new_login, deadline).await?;
-        self.conclude(&target, report);
+        let has_tried_to_pull = self.wait_for_pull(&plan.url, has_new_login, deadline).await?;
+        self.conclude(&target, report, has_tried_to_pull);
         Ok(())
     }
 
