@@ -358,7 +358,7 @@ fn both(digit: char, count: u64) -> ([Value; 2], Vec<u64>) {
     ([built(digit).into(), built(digit).into()], vec![count; 2])
 }
 
-/// Returns the commits in the grid: that of the column, and those of the cells. The last text is the row of `status`.
+/// Returns the commits in the grid: that of the column, and those of the cells, with `g` for a commit that is only given. The last text is the row of `status`.
 async fn shown_commits(sim: &Simulation) -> String {
     let (source, clock) =
         (std::sync::Arc::new(solar_fleet::Source::new(sim.client.clone(), None)), &sim.running.app.clock);
@@ -425,7 +425,7 @@ fn the_grid_and_status_never_show_a_commit_as_installed_before_it_is() {
         label(&sim, TARGETS[0], SIMULATE_LABEL, "failing").await;
         label(&sim, TARGETS[1], SIMULATE_LABEL, "silent").await;
         commit(&sim, '5', 6).await;
-        assert_eq!(shown_commits(&sim).await, "5 (5555555) 1 updating, 1 failed");
+        assert_eq!(shown_commits(&sim).await, "5 g g (5555555) 1 updating, 1 failed");
     });
 }
 

@@ -14,6 +14,7 @@ use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::reporting::condition;
+use solar_core::rollout;
 use solar_core::store::table::{CachedObject as _, IndexKey};
 use solar_core::target_report::{Chart, Trouble};
 use solar_core::targets::{CachedTarget, refusal};
@@ -173,7 +174,8 @@ impl<'s> Grid<'s> {
         Cell { state: None, phase, cause, version, message: item.and_then(|it| it.message) }
     }
 
-    /// Returns the version in `chart`, the entry of `release` in the report, with its commit if that is certain.
+    /// Returns the version in `chart`, the entry of `release` in the report, with its commit. If that is not certain, it names the
+    /// commit that the Target was given.
     fn version(
         &self,
         target: &CachedTarget,
@@ -192,7 +194,18 @@ impl<'s> Grid<'s> {
                 self.earlier_commit(target, chart)
             }
         });
-        Some(label(chart.version.as_deref()?, commit.as_deref()))
+        let given = || Some(format!("given {}", self.given_commit(release, delivery?)?));
+        Some(label(chart.version.as_deref()?, commit.or_else(given).as_deref()))
+    }
+
+    /// Returns the commit in the Target's last pushed chart. No report may show yet that it runs.
+    fn given_commit(&self, release: &ObjectName, delivery: &Delivery) -> Option<String> {
+        let (column, content) = (self.columns.get(release)?, delivery.content.as_deref()?);
+        match (delivery.is_pushed, column.content.as_deref() == Some(content)) {
+            (false, _) => None,
+            (true, true) => column.commit.clone(),
+            (true, false) => commits::of_revision(&self.snapshot.cache, &rollout::name(release, content)),
+        }
     }
 
     /// Returns the commit of the revision that the cluster's bootstrap chart names for `chart`.

@@ -16,6 +16,9 @@ use solar_explain::{Snapshot, escape};
 use solar_terminal::program::program_name;
 use solar_terminal::{Cell, Color, Terminal, table};
 
+/// The most Releases that get a command for their details.
+const MAX_COMMANDS: usize = 3;
+
 /// With more Releases than this, the current Releases become one line, unless all are requested.
 const MOST: usize = 10;
 
@@ -161,8 +164,8 @@ pub(super) fn text(lines: &[Line], terminal: Terminal, shows_all: bool) -> Strin
                 writeln!(text, "{}: {}. Add --all to see them.", counted(count, "Release"), state.in_words());
         }
     }
-    if let Some(first) = lines.first().filter(|line| !line.is_quiet()) {
-        let name = escape::word(&format!("release/{}", first.release));
+    for line in lines.iter().filter(|line| !line.is_quiet()).take(MAX_COMMANDS) {
+        let name = escape::word(&format!("release/{}", line.release));
         let _ = writeln!(text, "What runs where: {} status {name}", program_name());
     }
     text.extend(lines.iter().find_map(Line::review).map(|it| it + "\n"));
