@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use test_support::repository::config_map;
+use test_support::sops::Key;
 
 use super::{chart, fleet, name, plan, stages};
 
@@ -62,4 +63,22 @@ fn the_checksum_of_a_folder_is_hidden_and_covers_all_but_patches() {
     spec["helm"] = json!({ "patches": [{ "patch": config_map("settings", "a: third") }] });
     name(&repository, "web", spec);
     plan(&repository, FLAGS).is(1, &[UNTRIED, "No checksum covers spec.helm.patches"]);
+}
+
+#[test]
+fn a_restart_does_not_try_an_encrypted_secret_that_keeps_its_name() {
+    let Some((repository, key)) = fleet().zip(Key::new()) else { return };
+    let secret = |password: &str| {
+        key.encrypt(&format!(
+            "apiVersion: v1\nkind: Secret\nmetadata:\n  name: db\nstringData:\n  a: {password}\n"
+        ))
+    };
+    repository.write("app/db.yaml", secret("first"));
+    repository.write("app/web.yaml", DEPLOYMENT);
+    name(&repository, "web", json!({ "rollout": stages(), "restartOnConfig": true, "decryption": {} }));
+    repository.commit("Begin");
+    repository.replace("app/web.yaml", "web:1", "web:2");
+    plan(&repository, FLAGS).is(0, &["web:2"]);
+    repository.write("app/db.yaml", secret("second"));
+    plan(&repository, FLAGS).is(1, &["Secret db changes", "before Flux has decrypted it", "secretGenerator"]);
 }

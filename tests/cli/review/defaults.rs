@@ -138,3 +138,31 @@ fn the_defaults_of_the_example_fit_a_release_without_a_canary_or_with_one_target
     }
     plan(&repository, "").is(1, &["3 to install"]).lacks("warning").lacks("note");
 }
+
+/// Returns a fleet with the stages of a new one, whose committed Release `web` has `Safe` and this `selector`.
+fn selecting(selector: &Value) -> Option<Repository> {
+    let (repository, mut rollout) = (fleet()?, stages());
+    rollout["stages"][0]["minTargets"] = 0.into();
+    let spec = json!({ "defaults": "Safe", "helm": { "keep": ["Namespace"] }, "rollout": rollout });
+    repository.defaults(".", &spec);
+    repository.write("app/map.yaml", config_map("web", "text: a"));
+    name(&repository, "web", json!({ "targetSelector": selector }));
+    repository.commit("Begin");
+    Some(repository)
+}
+
+#[test]
+fn an_empty_stage_of_the_defaults_is_no_finding() {
+    for ring in ["prod", "canary"] {
+        let Some(repository) = selecting(&json!({ "matchLabels": { "ring": ring } })) else { return };
+        repository.replace("app/map.yaml", "text: a", "text: b");
+        plan(&repository, "--render --fail-on canary,doubt").is(0, &["text: b"]).lacks("warning");
+    }
+}
+
+#[test]
+fn a_narrowed_selector_of_a_safe_release_is_an_uninstall() {
+    let Some(repository) = selecting(&json!({})) else { return };
+    name(&repository, "web", json!({ "targetSelector": { "matchLabels": { "ring": "canary" } } }));
+    plan(&repository, "--fail-on uninstall").is(1, &["2 to UNINSTALL"]);
+}

@@ -228,7 +228,7 @@ fn a_freeze_is_green_holds_changes_and_its_thaw_keeps_the_pause_of_a_command() {
     team.run("rollout pause during").gives(0, &[]);
 
     team.remove("defaults");
-    team.merge().is_refused(&["its rollout is paused"]);
+    team.merge().is_refused(&["would lose its stages, because fleet/defaults.yaml no longer applies"]);
     set_freeze(false);
     team.merge().gives(0, &["3 changed"]).omits("overwritten").omits("warning");
     assert_eq!(["before", "during", "web"].map(is_paused), [true, true, false]);

@@ -92,12 +92,19 @@ impl Attempt {
         self.failed.remove(name);
     }
 
-    /// Takes note of the Targets that `maxOffline` may excuse. They have not reported since the rollout began, and have no later
-    /// revision than the `proven` one. All others must still show that the revision works.
-    pub fn note_offline(&mut self, proven: Revision, Facts { plan, sites, now, .. }: Facts<'_>) {
+    /// Returns when it began, if it has reached a Target, and so may have cut a cluster off.
+    pub fn risky_since(&self) -> Option<Moment> {
+        self.has_reached_a_target().then_some(self.began)
+    }
+
+    /// Takes note of the Targets that `maxOffline` may excuse. They have not reported since this rollout or an `unfinished` one
+    /// began, and have no later revision than the `proven` one. All others must still show that the revision works.
+    pub fn note_offline(&mut self, proven: Revision, unfinished: Option<Moment>, facts: Facts<'_>) {
+        let Facts { plan, sites, now, .. } = facts;
+        let began = unfinished.unwrap_or(self.began);
         for (name, site) in sites.iter().filter(|_| plan.max_offline.is_some()) {
             let is_quiet = site.is_responsive.may_be(false, now) || site.heard.is_none();
-            if is_quiet && !is_known(self.began, site.heard_at) && site.given.get() <= Some(proven) {
+            if is_quiet && !is_known(began, site.heard_at) && site.given.get() <= Some(proven) {
                 self.founders.remove(name);
                 self.with_offline.extend(site.stage.possible(now));
             }

@@ -24,6 +24,8 @@ pub struct Judge {
     pub stable: Recent<Revision>,
     /// The revisions that have been stable.
     proven: BTreeSet<Revision>,
+    /// When the first rollout since the stable one began that has reached a Target. It outlasts an undo.
+    unfinished: Option<Moment>,
     pub is_paused: Recent<bool>,
     /// Whether failures stall the rollout, and `undoAfter` runs.
     pub is_stalled: Recent<bool>,
@@ -49,6 +51,7 @@ impl Judge {
             content: Recent::new(first, 0),
             stable: Recent::new(first, 0),
             proven: [first].into(),
+            unfinished: None,
             is_paused: Recent::new(false, 0),
             is_stalled: Recent::new(false, 0),
             attempts: [(first, Attempt::default())].into(),
@@ -172,6 +175,7 @@ impl Judge {
             return Err(format!("{stable} is withdrawn, and has become stable"));
         }
         self.proven.insert(stable);
+        self.unfinished = None;
         let attempt = self.attempt(stable);
         if attempt.is_at_once {
             return Ok(());
@@ -213,10 +217,13 @@ impl Judge {
     /// Checks what must have happened by now.
     pub fn watch(&mut self, facts: Facts<'_>) -> PromisesKept {
         let (content, now) = (self.content.get(), facts.now);
+        if self.is_open() {
+            self.unfinished = self.unfinished.or(self.attempts[&content].risky_since());
+        }
         for revision in self.content.possible(now) {
             let is_current = revision == content && !self.withdrawn.contains_key(&content);
             let attempt = self.attempts.get_mut(&revision).unwrap();
-            attempt.note_offline(*self.proven.last().unwrap(), facts);
+            attempt.note_offline(*self.proven.last().unwrap(), self.unfinished, facts);
             attempt.watch(facts, is_current);
         }
         if let Some(reverted) = self.reverted.take_if(|_| self.content.sure(now).is_some()) {

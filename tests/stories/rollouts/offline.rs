@@ -93,6 +93,40 @@ fn a_cluster_that_a_change_has_cut_off_also_stops_the_next_commits() {
 }
 
 #[test]
+fn a_cluster_that_a_change_has_cut_off_still_stops_it_after_an_undo_or_a_revert() {
+    for is_undo in [true, false] {
+        on_paused_time(move || async move {
+            let mut sim = usual_fleet(THREE).await;
+            edit(&sim, replicas(2)).await;
+            switch_off(&sim, "r-1").await;
+            expect(&sim, "BudgetExceeded", &[2, 2, 1]);
+            if is_undo {
+                command(&sim, &["undo"]).await.unwrap();
+            }
+            commit(&sim, replicas(1)).await;
+            assert_eq!(counts(&sim), [1, 1, 1]);
+            kill_and_start(&mut sim, "controller", "controller-2", options());
+            commit(&sim, replicas(3)).await;
+            expect(&sim, "BudgetExceeded", &[3, 3, 1]);
+        });
+    }
+}
+
+#[test]
+fn a_cluster_that_was_off_all_along_stays_offline_after_a_revert() {
+    on_paused_time(|| async {
+        let sim = usual_fleet(&["c-1", "r-1"]).await;
+        switch_off(&sim, "r-1").await;
+        commit(&sim, broken(2)).await;
+        pass(SOAK).await;
+        expect(&sim, "Withdrawn", &[1, 1]);
+        commit(&sim, replicas(1)).await;
+        commit(&sim, replicas(3)).await;
+        expect(&sim, "Complete", &[3, 3]);
+    });
+}
+
+#[test]
 fn a_cluster_that_falls_silent_before_its_batch_is_not_offline_after_a_restart() {
     on_paused_time(|| async {
         let mut sim = usual_fleet(THREE).await;

@@ -34,6 +34,11 @@ pub(crate) fn is_own_kind(object: &Value) -> bool {
     object["apiVersion"].as_str().is_some_and(|it| it.starts_with(solar_api::GROUP))
 }
 
+/// Returns whether `object` is a Release of that group.
+pub(crate) fn is_release(object: &Value) -> bool {
+    object["kind"] == "Release" && is_own_kind(object)
+}
+
 /// Returns the kind of an object of the controller's API group, and `None` for other groups.
 pub fn own_kind(object: &Value) -> Result<Option<&str>, String> {
     let (Some(api_version), Some(kind)) = (object["apiVersion"].as_str(), object["kind"].as_str()) else {

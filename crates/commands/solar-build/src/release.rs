@@ -11,6 +11,7 @@ use solar_core::charts::settings;
 use solar_core::charts::values::PerCluster;
 
 use crate::built::{Chart, DEFAULT_NAMESPACE, Object};
+use crate::check::is_release;
 use crate::context::Context;
 use crate::folder::{self, Kind, Objects, Recipe};
 use crate::git::WorkTree;
@@ -26,10 +27,6 @@ const SCHEME: &str = "file://";
 const OF_FOLDERS: [&str; 3] = ["variants", "variableSyntax", "ignoreFiles"];
 /// Any Release may have this field, because a file of defaults sets it for all. It only changes a chart of manifests.
 const RESTART_ON_CONFIG: &str = "restartOnConfig";
-
-fn is_release(object: &Value) -> bool {
-    object["kind"] == "Release" && check::is_own_kind(object)
-}
 
 fn names_folder(spec: &Value) -> bool {
     spec["chart"]["url"].as_str().is_some_and(|url| url.starts_with("file:"))

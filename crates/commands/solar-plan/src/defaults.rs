@@ -1,8 +1,8 @@
 //! What a change of the defaults means for the Releases, although it may change no workload.
 
 use kube::ResourceExt as _;
-use solar_api::{FirstInstall, Release, ReleaseSpec};
-use solar_build::defaults::ANNOTATION;
+use solar_api::{FirstInstall, Release};
+use solar_build::defaults::{ANNOTATION, lost};
 use solar_explain::escape;
 
 use super::FailOn;
@@ -42,15 +42,4 @@ pub(super) fn describe(before: &Installations, after: &Installations, report: &m
 
 fn is_paused(release: &Release) -> bool {
     release.spec.rollout.as_ref().is_some_and(|it| it.paused)
-}
-
-/// Returns the protections that `old` has and `new` lacks.
-fn lost(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<&'static str> {
-    let has_stages = |spec: &ReleaseSpec| spec.rollout.as_ref().is_some_and(|it| !it.stages.is_empty());
-    match (has_stages(old) && !has_stages(new), old.defaults.is_some() && new.defaults.is_none()) {
-        (true, true) => Some("its stages and `Safe`"),
-        (true, false) => Some("its stages"),
-        (false, true) => Some("`Safe`"),
-        (false, false) => None,
-    }
 }

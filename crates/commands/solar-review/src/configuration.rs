@@ -13,7 +13,7 @@ const RELOADER: &str = "reloader.stakater.com";
 const WAVE: &str = "wave.pusher.com/update-on-config-change";
 
 /// How the user can make the Pods restart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Remedy {
     /// The chart is made of manifests, and has no checksums.
     Field,
@@ -21,9 +21,17 @@ pub(crate) enum Remedy {
     Checksum,
     /// The patches change the configuration, or drop the checksum.
     Patch,
+    /// With `OnDelete`, a new template replaces no Pod.
+    Strategy,
+    /// Flux decrypts the Secret after Helm has applied the Pod template, so even a new Pod may read the old one.
+    Generator,
 }
 
 impl Remedy {
+    fn problem(self) -> &'static str {
+        if self == Self::Generator { "may start before Flux has decrypted it" } else { "do not restart" }
+    }
+
     fn advice(self) -> &'static str {
         match self {
             Self::Field => "Set spec.restartOnConfig to true",
@@ -33,6 +41,8 @@ impl Remedy {
             Self::Patch => {
                 "No checksum covers spec.helm.patches, so also change an annotation of the Pods there"
             }
+            Self::Strategy => "Set their updateStrategy to RollingUpdate",
+            Self::Generator => "Make it with a secretGenerator, which gives it a new name with each change",
         }
     }
 }
@@ -132,32 +142,41 @@ fn is_reloaded(owner: &Value, used: &Use<'_>, config: &Value) -> bool {
     is_annotated || used.is_volume && names.any(|it| it.contains("reload"))
 }
 
-/// Returns a sentence for each ConfigMap and Secret that changes from `old` to `new`, while Pods that use it keep running.
+/// Returns a sentence for each ConfigMap and Secret that changes from `old` to `new`, while Pods may keep its old content.
 pub(crate) fn untried(old: &Objects, new: &Objects, remedy: Remedy) -> BTreeSet<String> {
     let changed = new.iter().filter_map(|(key, after)| Some((key, &old.get(key)?.value, &after.value)));
     let changed: Vec<_> = changed.filter(|(_, before, after)| before != after).collect();
-    let mut owners: BTreeMap<&Key, BTreeSet<String>> = BTreeMap::new();
+    let mut owners: BTreeMap<(&Key, Remedy), BTreeSet<String>> = BTreeMap::new();
     for (owner, object) in new {
         let Some(template) = pod_template(owner, object) else { continue };
         // A random field gets another value with each upgrade.
         let stays = old.get(owner).and_then(|it| pod_template(owner, it)) == Some(template)
             && random_paths(template, "").is_empty();
-        if !stays || object.value["spec"]["replicas"] == 0 {
+        let is_manual = object.value["spec"]["updateStrategy"]["type"] == "OnDelete";
+        if object.value["spec"]["replicas"] == 0 {
             continue;
         }
         for used in uses(&template["spec"]) {
             for (key, before, after) in changed.iter().filter(|(key, ..)| used.names(key, owner)) {
+                let remedy = match (is_manual && old.contains_key(owner), after["sops"].is_object(), stays) {
+                    (true, ..) => Remedy::Strategy,
+                    (_, true, _) => Remedy::Generator,
+                    (.., true) => remedy,
+                    _ => continue,
+                };
                 if differs(&used, before, after) && !is_reloaded(&object.value, &used, after) {
-                    owners.entry(key).or_default().insert(title(&owner.kind, &owner.namespace, &owner.name));
+                    let owner = title(&owner.kind, &owner.namespace, &owner.name);
+                    owners.entry((key, remedy)).or_default().insert(owner);
                 }
             }
         }
     }
-    let sentence = |(key, owners): (&Key, BTreeSet<String>)| {
+    let sentence = |((key, remedy), owners): ((&Key, Remedy), BTreeSet<String>)| {
         format!(
-            "{} changes, but the Pods of {} do not restart, so a mistake in it would pass all stages. {}",
+            "{} changes, but the Pods of {} {}, so a mistake in it would pass all stages. {}",
             title(&key.kind, &key.namespace, &key.name),
             Vec::from_iter(owners).join(" and "),
+            remedy.problem(),
             remedy.advice()
         )
     };
@@ -255,5 +274,8 @@ mod tests {
         let mut restarted = both.clone();
         json_patch::merge(&mut restarted, &in_template(annotated("checksum", "2")));
         assert_eq!(kinds(&workload("1", &both), &workload("2", &restarted)), "");
+        restarted["spec"]["updateStrategy"]["type"] = "OnDelete".into();
+        let found = untried(&workload("1", &both), &workload("2", &restarted), Remedy::Field);
+        assert_eq!(found.iter().filter(|it| it.ends_with("to RollingUpdate")).count(), 2, "{found:?}");
     }
 }

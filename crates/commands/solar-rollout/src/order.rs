@@ -56,7 +56,7 @@ pub enum Order {
 /// A change of a Release that has not been sent yet.
 pub struct Edit {
     /// The new values by JSON pointer.
-    fields: Vec<(&'static str, Value)>,
+    fields: Vec<(String, Value)>,
     /// What is true afterwards.
     pub effect: String,
     /// The revision that an undo returns to.
@@ -70,7 +70,7 @@ pub struct Edit {
 impl Edit {
     pub(super) fn new(fields: impl IntoIterator<Item = (&'static str, Value)>, effect: String) -> Self {
         Self {
-            fields: fields.into_iter().collect(),
+            fields: fields.into_iter().map(|(path, value)| (path.to_owned(), value)).collect(),
             effect,
             destination: None,
             taken_back: Vec::new(),
@@ -127,7 +127,9 @@ impl Subject<'_> {
         if let Some(expected) = expected {
             let revision = &self.state()?.revision;
             if revision != expected {
-                return Err(format!("Release {name} rolls out revision {revision}, not {expected}"));
+                return Err(format!(
+                    "Release {name} rolls out revision {revision}, not {expected}. `rollout history` lists their commits"
+                ));
             }
             // Approvals and skips name their revision. The others would act on an edit that the status still lacks.
             let acts_on_spec = !matches!(order, Order::Approve { .. } | Order::Skip { .. });
@@ -202,11 +204,11 @@ impl Subject<'_> {
         // During a freeze, the field alone would leave no trace of this command.
         let needs_mark = self.release.spec.rollout.as_ref().is_some_and(|it| it.paused)
             && self.release.annotations().contains_key(APPLIED_ANNOTATION);
-        let mark = ("/metadata/annotations/solar.opendefense.cloud~1paused-by-command", "true".into());
-        Edit::new(
-            [("/spec/rollout/paused", true.into())].into_iter().chain(needs_mark.then_some(mark)),
-            format!("The rollout of Release {} is paused.", self.name),
-        )
+        let effect = format!("The rollout of Release {} is paused.", self.name);
+        let mut edit = Edit::new([("/spec/rollout/paused", true.into())], effect);
+        let mark = format!("/metadata/annotations/{}", PAUSED_ANNOTATION.replace('/', "~1"));
+        edit.fields.extend(needs_mark.then(|| (mark, "true".into())));
+        edit
     }
 
     async fn resume(&self) -> Edit {

@@ -8,15 +8,17 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use serde_json::Value;
+use solar_api::ReleaseSpec;
 use solar_process::git;
 
 use self::file::Defaults;
 pub(crate) use self::file::has_kind;
+use crate::check::is_release;
+use crate::objects;
 use crate::release::Origin;
 use crate::root::Root;
 use crate::selection::Candidate;
 use crate::sources::{self, Source};
-use crate::{check, objects};
 
 /// The name of a file of defaults.
 pub const FILE: &str = "defaults.yaml";
@@ -25,8 +27,15 @@ pub const KIND: &str = "ReleaseDefaults";
 /// Names the file that was merged into a Release. Such a Release is not merged again, which would undo each `null`.
 pub const ANNOTATION: &str = "solar.opendefense.cloud/source-defaults";
 
-fn is_release(object: &Value) -> bool {
-    object["kind"] == "Release" && check::is_own_kind(object)
+/// Returns the protections that `old` has and `new` lacks.
+pub fn lost(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<&'static str> {
+    let has_stages = |spec: &ReleaseSpec| spec.rollout.as_ref().is_some_and(|it| !it.stages.is_empty());
+    match (has_stages(old) && !has_stages(new), old.defaults.is_some() && new.defaults.is_none()) {
+        (true, true) => Some("its stages and `Safe`"),
+        (true, false) => Some("its stages"),
+        (false, true) => Some("`Safe`"),
+        (false, false) => None,
+    }
 }
 
 fn misnamed() -> String {

@@ -110,9 +110,8 @@ fn excuses<'a>(
             )
         });
         let total = changed.filter(|(target, _)| stage_of(target) == Some(at)).count();
-        let most = spec.max_offline.as_ref().and_then(Share::parse).map_or(0, |it| it.of(total));
         let offline = targets.extract_if(.., |it| marks[*it].standing == WorkloadProgress::LongSilent);
-        excused.extend(offline.take(most).map(|it| (it, "maxOffline")));
+        excused.extend(offline.take(stages.offline_budget(total)).map(|it| (it, "maxOffline")));
         let Some(stage) = spec.stages.get(at) else { continue };
         let (field, budget) =
             if is_silent { ("maxSilent", &stage.max_silent) } else { ("maxFailed", &stage.max_failed) };

@@ -433,14 +433,9 @@ impl World {
             ))];
         }
         let Some(Ok(stages)) = release.spec.rollout.as_ref().map(Stages::parse) else { return Vec::new() };
-        // Without a selector, or with `minTargets: 0`, a stage is meant to be empty for some Releases.
-        let may_be_empty = |name: &&str| {
-            let mut written = release.spec.rollout.iter().flat_map(|it| &it.stages);
-            written.any(|it| it.name == *name && (it.target_selector.is_none() || it.min_targets == Some(0)))
-        };
-        let empty = stages.empty(labels.into_iter()).into_iter();
-        empty
-            .filter(|it| !may_be_empty(it))
+        stages
+            .empty(labels.into_iter())
+            .into_iter()
             .map(|stage| {
                 format!(
                     "stage {stage} of Release {name} has no Target. A rollout skips such a stage, but stalls if it has lost \

@@ -15,7 +15,7 @@ use super::pick::position;
 use super::records::{self, Failures};
 use super::remnants::held_for;
 use super::roster::Roster;
-use super::stages::{OTHERS, Stages};
+use super::stages::Stages;
 use super::tally::listed;
 use super::undone;
 use crate::delivery::State;
@@ -390,7 +390,6 @@ impl Run<'_> {
             if record.phase == StagePhase::Started {
                 (record.phase, record.unproven) = (StagePhase::Passed, true);
             } else if !records::is_used(record)
-                && record.name != OTHERS
                 && !self.stages.list[at].may_be_empty
                 && position(self.stages, &self.state) < Some(at)
             {

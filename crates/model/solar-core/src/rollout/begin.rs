@@ -160,6 +160,7 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         withdrawn: old.withdrawn,
         withdrawn_versions: old.withdrawn_versions,
         passed: old.passed,
+        replaced: old.replaced,
         last_request: old.last_request,
         expedites: old.expedites,
         accepted_content: old.accepted_content,
@@ -178,10 +179,12 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
             withdraw(&mut state, &open, None, "The Release was set back", now);
         }
         note_passed_stages(&mut state);
-        state.open_time = None;
-        if open == state.stable {
-            state.first_open_time = Some(Time(now));
+        state.replaced.retain(|it| it != wanted);
+        if open != state.stable {
+            state.replaced.insert(0, open);
+            state.replaced.truncate(super::KEPT);
         }
+        state.open_time = None;
         wanted.clone_into(&mut state.revision);
         state.records.clear();
         restart(&mut state, now);
@@ -257,10 +260,11 @@ pub(super) fn complete(state: &mut RolloutStatus, had_no_targets: bool, now: Tim
         }
         state.withdrawn.iter_mut().for_each(|it| it.to = None);
         (state.unproven, state.passed) = (had_no_targets, Vec::new());
+        state.first_open_time = None;
     }
     let without_health = state.without_health;
     restart(state, now);
     (state.phase, state.without_health) = (RolloutPhase::Complete, without_health);
     (state.stages_hash, state.batch_time, state.records) = (None, None, Vec::new());
-    (state.open_time, state.first_open_time) = (None, None);
+    (state.open_time, state.replaced) = (None, Vec::new());
 }

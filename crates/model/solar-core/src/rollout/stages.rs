@@ -26,7 +26,7 @@ pub(crate) struct Stage {
     pub is_manual: bool,
     pub checks: Vec<String>,
     pub min_targets: usize,
-    /// Whether it states `minTargets: 0`, so that it is no mistake if it has no Target.
+    /// Whether it is no mistake if it has no Target: it states `minTargets: 0`, or has neither that field nor a selector.
     pub may_be_empty: bool,
     pub batch: Share,
     pub batch_interval: Option<SignedDuration>,
@@ -80,7 +80,7 @@ impl Stage {
             checks: stage.checks.clone(),
             gate: stage.gate.unwrap_or(gate),
             min_targets: usize::try_from(stage.min_targets.unwrap_or_default()).unwrap_or_default(),
-            may_be_empty: stage.min_targets == Some(0),
+            may_be_empty: stage.min_targets.map_or(stage.target_selector.is_none(), |it| it == 0),
             batch,
             batch_interval: duration("batchInterval", stage.batch_interval.as_deref())?,
             window: stage
@@ -183,17 +183,26 @@ impl Stages {
         self.list.iter().position(selects).unwrap_or(self.list.len() - 1)
     }
 
-    /// Returns the stages of the spec that select none of these Targets, and are skipped. Stages with `minTargets: 0` are left out.
+    /// Returns the stages of the spec that select none of these Targets, which may be a typo. Stages that may be empty are left out.
     pub fn empty<'a>(&self, targets: impl Iterator<Item = &'a BTreeMap<String, String>>) -> Vec<&str> {
         let used: BTreeSet<_> = targets.map(|labels| self.of(labels)).collect();
         let empty = (0..self.list.len()).filter(|at| !used.contains(at) && !self.list[*at].may_be_empty);
-        empty.map(|at| self.name(at)).filter(|name| *name != OTHERS).collect()
+        empty.map(|at| self.name(at)).collect()
     }
 
     /// Returns whether one Target of the stage at `position` goes first if the earlier stages have no Target.
     pub fn replaces_canary(&self, position: usize) -> bool {
         self.list[position].gate == api::Gate::Installed
             && self.list[..position].iter().any(|it| it.may_be_empty)
+    }
+
+    /// Returns how many offline Targets a stage of `total` goes on without. It rounds up, so that a stage's only Target may be off.
+    pub fn offline_budget(&self, total: usize) -> usize {
+        match self.max_offline {
+            None => 0,
+            Some(Share::Count(count)) => count,
+            Some(Share::Percent(percent)) => (total * percent).div_ceil(100),
+        }
     }
 
     /// Returns whether `maxOffline` is not set, and one silent Target would stall a stage that has several of these `targets`.
@@ -262,6 +271,23 @@ mod tests {
             let stages = Stages::parse(&serde_json::from_value(rollout.clone()).unwrap()).unwrap();
             let labels = vec![BTreeMap::new(); targets];
             assert_eq!(stages.lack_offline_budget(labels.iter()), expected, "{rollout} {targets}");
+        }
+    }
+
+    #[test]
+    fn an_empty_stage_is_only_named_if_it_has_a_selector_or_needs_targets() {
+        let prod = json!({ "matchLabels": { "ring": "prod" } });
+        for (last, is_named) in [
+            (json!({ "name": "b" }), false),
+            (json!({ "name": "b", "minTargets": 1 }), true),
+            (json!({ "name": "b", "targetSelector": prod }), true),
+            (json!({ "name": "b", "targetSelector": prod, "minTargets": 0 }), false),
+        ] {
+            let canary = json!({ "name": "a", "targetSelector": { "matchLabels": { "ring": "canary" } } });
+            let rollout = serde_json::from_value(json!({ "stages": [canary, last] })).unwrap();
+            let labels = [BTreeMap::from([("ring".to_owned(), "canary".to_owned())])];
+            let expected = Vec::from_iter(is_named.then_some("b"));
+            assert_eq!(Stages::parse(&rollout).unwrap().empty(labels.iter()), expected, "{last}");
         }
     }
 

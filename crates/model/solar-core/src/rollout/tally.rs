@@ -203,8 +203,7 @@ impl<'a> Run<'a> {
         }
         let mut offline =
             members.offline.iter().filter(|name| counts(name) && tally.failed.binary_search(name).is_err());
-        let most = self.stages.max_offline.map_or(0, |it| it.of(tally.total));
-        tally.offline = offline.by_ref().take(most).collect();
+        tally.offline = offline.by_ref().take(self.stages.offline_budget(tally.total)).collect();
         tally.silent.extend(offline.map(|name| (name, "is offline, and maxOffline has no room for it")));
         // In a large stage, some node always fails. Beyond the budget, the stage waits for them.
         let troubled = degraded.len() + tally.stopped.len() + tally.failed.len();

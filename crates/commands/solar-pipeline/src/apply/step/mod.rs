@@ -104,6 +104,7 @@ pub(super) fn decide(
     let stored = Stored::new(key, object, old.as_ref());
     let is_same = old.as_ref().is_some_and(|it| it.manifest == new.manifest);
     if is_release {
+        check_defaults(object, git)?;
         keep_orders(&mut applied, (object, &stored), (old.as_ref(), &new), flags)?;
     }
     let wanted = with_defaults(key, &applied);
@@ -158,6 +159,21 @@ pub(super) fn decide(
     })
 }
 
+/// Fails if the stored Release `object` would lose its stages or `Safe`, because no file of defaults reaches its manifest `git`.
+fn check_defaults(object: &Value, git: &Value) -> Result<(), String> {
+    let [Some(file), None] =
+        [object, git].map(|it| it["metadata"]["annotations"][defaults::ANNOTATION].as_str())
+    else {
+        return Ok(());
+    };
+    let [old, new] = [object, git].map(|it| serde_json::from_value(it["spec"].clone()).ok());
+    let Some(what) = old.zip(new).and_then(|(old, new)| defaults::lost(&old, &new)) else { return Ok(()) };
+    Err(format!(
+        "it would lose {what}, because {file} no longer applies to it: restore that file, and apply the Release from a file below \
+         it. To opt out on purpose, first apply it there with `rollout: null` and `defaults: null`"
+    ))
+}
+
 /// Gives the Release `applied` the orders of git and of the commands. Fails if it would lose the `rollout` that stops a change.
 fn keep_orders(
     applied: &mut Value,
@@ -182,11 +198,7 @@ fn keep_orders(
     let (key, state) = (&new.key, &object["status"]["rollout"]);
     let loses_stages = applied["spec"]["rollout"].is_null()
         && (flags.overwrite || stored.is_from_git(&["spec".into(), "rollout".into()]));
-    // A file of defaults that is moved or deleted takes its freeze with it.
-    let is_frozen = orders::is_paused(&orders::of(object))
-        && state["phase"] == "Staged"
-        && object["metadata"]["annotations"][defaults::ANNOTATION].is_string();
-    if loses_stages && (orders::is_paused(&merged) || is_frozen) {
+    if loses_stages && orders::is_paused(&merged) {
         return Err(format!(
             "its rollout is paused, and without spec.rollout the change would reach all Targets: keep spec.rollout, or first run \
              `solar-controller rollout resume {}`",
@@ -220,6 +232,10 @@ fn with_new_marks(object: &Value, applied: &Value) -> Option<Value> {
         if !wanted.is_null() && *wanted != object["metadata"][field][key] {
             marked.get_or_insert_with(|| object.clone())["metadata"][field][key] = wanted.clone();
         }
+    }
+    let defaults = ["metadata", "annotations", defaults::ANNOTATION];
+    if fields::get(object, &defaults).is_some() && fields::get(applied, &defaults).is_none() {
+        fields::remove(marked.get_or_insert_with(|| object.clone()), &defaults);
     }
     marked
 }

@@ -132,6 +132,36 @@ fn a_stalled_change_only_loses_its_stages_together_with_a_correction() {
 }
 
 #[test]
+fn a_release_only_loses_the_protection_of_its_defaults_while_their_file_applies() {
+    let (staged, both) = ("rollout: {stages: [{name: a}]}", "defaults: Safe, rollout: {stages: [{name: a}]}");
+    let marked = |spec: &str, has_file: bool| {
+        let mut git = manifest(spec);
+        if has_file {
+            git.object.value["metadata"]["annotations"][defaults::ANNOTATION] = "defaults.yaml".into();
+        }
+        git
+    };
+    for (before, after, lost) in [
+        ((both, true), ("", false), Some("lose its stages and `Safe`, because defaults.yaml")),
+        ((both, true), (staged, false), Some("lose `Safe`,")),
+        ((both, true), ("defaults: Safe, rollout: {undoAfter: 5m}", false), Some("lose its stages,")),
+        ((both, true), (both, false), None),
+        ((both, true), ("", true), None),
+        ((both, false), ("", false), None),
+        (("priority: 1", true), ("", false), None),
+    ] {
+        let apply = |(spec, has_file), object| {
+            decide(&marked(spec, has_file), object, &set("apps"), &Flags::default())
+        };
+        let object = apply(before, None).unwrap().after.unwrap();
+        match (apply(after, Some(&object)), lost) {
+            (Err(why), Some(lost)) => assert!(why.contains(lost), "{why}"),
+            (found, _) => assert_eq!(found.err().as_deref(), lost, "{before:?} {after:?}"),
+        }
+    }
+}
+
+#[test]
 fn a_thaw_keeps_the_pause_of_a_command() {
     // Each word is a commit with this value of `paused`, or a command. `mark` is a pause during a pause.
     for (events, is_paused) in [

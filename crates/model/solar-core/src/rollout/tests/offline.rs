@@ -29,9 +29,12 @@ fn offline_targets_get_no_batch_and_are_not_waited_for() {
 fn each_stage_has_the_budget_and_further_offline_targets_count_for_max_silent() {
     for (most, max_silent, fleet, expected) in [
         (json!("50%"), 0, "d nd", "Complete"),
-        (json!("50%"), 0, "d n", "BudgetExceeded rest"),
-        (json!("50%"), 0, "d nnw", "BudgetExceeded rest"),
-        (json!("50%"), 1, "d nnd", "Complete"),
+        (json!("50%"), 0, "d n", "Complete"),
+        (json!("50%"), 0, "d nnd", "Complete"),
+        (json!("50%"), 0, "d nn", "BudgetExceeded rest"),
+        (json!("50%"), 0, "d nnnw", "BudgetExceeded rest"),
+        (json!("50%"), 1, "d nnnd", "Complete"),
+        (json!("0%"), 0, "d nd", "BudgetExceeded rest"),
         (json!(1), 0, "dn dn", "Complete"),
         (json!(1), 0, "dnn w", "BudgetExceeded canary"),
         (json!(0), 0, "d nd", "BudgetExceeded rest"),
@@ -55,6 +58,8 @@ fn the_first_stage_still_needs_a_done_target() {
         go_on(&stages(json!({}), json!({}), skip), stalled, &[(1, "n1 w1w1", "Progressing rest +b")]);
     }
     check(&tolerating("100%", json!({})), &[(0, "- n1n1", "BudgetExceeded rest")]);
+    check(&usual(), &[(0, "- n1", "BudgetExceeded rest")]);
+    check(&usual(), &[(0, "n1 n1", "BudgetExceeded canary")]);
 }
 
 #[test]
@@ -106,10 +111,10 @@ fn each_revision_opens_once_and_the_first_since_the_stable_one_is_remembered() {
         (1, "new", &with, [Some(0), Some(0)]),
         (2, "new", &renamed, [Some(0), Some(0)]),
         (3, "newer", &with, [Some(3), Some(0)]),
-        (4, "old", &with, [None, None]),
-        (5, "newest", &with, [Some(5), Some(5)]),
+        (4, "old", &with, [None, Some(0)]),
+        (5, "newest", &with, [Some(5), Some(0)]),
         (6, "newest", &without, [None, None]),
-        (7, "newest", &with, [Some(7), None]),
+        (7, "newest", &with, [Some(7), Some(7)]),
     ] {
         let stored = serde_json::from_str(&durable(&state)).unwrap();
         state = begin(stored, revision, stages, at(second));
