@@ -204,7 +204,6 @@ pub fn of_hold(reason: DeliverableReason) -> Situation {
                     reason: "RemovalUnconfirmed",
                     workloads: "1 current",
                     columns: "Current 1/1",
-                    alerts: &["SolarReleaseMissesTargets", "SolarReleaseWaitsForPerson"],
                     mood: Mood::Broken,
                     status: 1,
                     rollout_status: Some(0),

@@ -1,7 +1,7 @@
 //! The commits between two revisions, and the revision of a commit, as far as these revisions are stored.
 
 use serde::Serialize;
-use solar_api::ReleaseRevision;
+use solar_api::{ReleaseRevision, RolloutStatus};
 use solar_core::release::CachedRelease;
 use solar_core::rollout::source::{DIRTY, Source};
 use solar_core::rollout::{self, CachedRevision, CachedRollout};
@@ -32,6 +32,8 @@ pub struct Commits {
     pub entries: Vec<Entry>,
     /// Why there may be more.
     pub gap: Option<String>,
+    /// The range for `git log`. One push can have several commits, and only the last one is recorded.
+    range: Option<String>,
 }
 
 /// Returns the revisions after `from` and up to `to`, the newest first. Each has its id and the second in which it was made.
@@ -51,12 +53,25 @@ fn between<'a>(
     found.into_iter().map(|it| it.0).collect()
 }
 
+/// Corrects `ids`, the revisions [`between`] the stable and the open one. Content that returns keeps its first revision, so the
+/// times alone would hide a feature that is turned on again, and list a revert that is long over.
+fn of_open<'a>(ids: Vec<&'a str>, state: &'a RolloutStatus) -> Vec<&'a str> {
+    let mut found: Vec<&str> = [&state.revision].into_iter().chain(&state.replaced).map(|it| &**it).collect();
+    // A controller of an earlier release has not recorded the replaced revisions.
+    let others: Vec<_> =
+        ids.into_iter().filter(|id| !found.contains(id) && !rollout::was_stable(state, id)).collect();
+    found.extend(others);
+    found
+}
+
 impl Commits {
     /// Returns what the second of two revisions brings after the first. `all` are the stored revisions of the Release.
     pub fn of(all: &[&CachedRevision], own: &CachedRollout, [from, to]: [&str; 2]) -> Self {
         let Some(state) = &own.state else { return Self::default() };
         let times: Vec<_> = all.iter().map(|it| (it.id(), it.created)).collect();
         let ids = between(&times, [from, to], |id| rollout::was_stable(state, id));
+        let is_open = from != to && from == state.stable && to == state.revision;
+        let ids = if is_open { of_open(ids, state) } else { ids };
         let stages = own.stages.as_ref().ok().filter(|_| from == state.stable);
         let entry = |it: &&CachedRevision| Entry {
             revision: it.id().to_owned(),
@@ -74,7 +89,17 @@ impl Commits {
             ids.iter().filter_map(|id| all.iter().find(|it| it.id() == *id)).map(entry).collect();
         let gap = (entries.len() >= rollout::KEPT)
             .then(|| "There may be more, whose revisions are no longer stored.".to_owned());
-        Self { entries, gap }
+        let commit = |id: &str| {
+            let hash = all.iter().find(|it| it.id() == id)?.commit.as_deref()?;
+            solar_explain::commits::short(hash).filter(|it| !it.ends_with(DIRTY))
+        };
+        // A revision that has returned names an earlier commit, which would cut the range short.
+        let is_newest = times.iter().max_by_key(|it| (it.1, it.0 == to)).is_some_and(|it| it.0 == to);
+        let range = commit(from)
+            .zip(commit(to))
+            .filter(|_| is_open && is_newest)
+            .map(|(from, to)| format!("{from}..{to}"));
+        Self { entries, gap, range }
     }
 
     /// Returns an escaped line for each revision, or nothing if the lines would only repeat the requested revision.
@@ -92,6 +117,11 @@ impl Commits {
             .filter(|_| is_news)
             .map(line)
             .chain(self.gap.clone())
+            .chain(
+                self.range
+                    .iter()
+                    .map(|it| format!("Each push is listed by its last commit. See all with: git log {it}")),
+            )
             .map(|it| escape::line(&it))
             .collect()
     }
@@ -201,7 +231,7 @@ impl Subject<'_> {
         };
         match self.cached_revisions().await {
             Ok(all) => Commits::of(&Vec::from_iter(&all), &own, ids),
-            Err(why) => Commits { entries: Vec::new(), gap: Some(format!("They are unknown: {why}")) },
+            Err(why) => Commits { gap: Some(format!("They are unknown: {why}")), ..Commits::default() },
         }
     }
 }
@@ -247,5 +277,14 @@ mod tests {
         ] {
             assert_eq!(between(&all, ids, |id| id == "previous").join(" "), expected, "{ids:?}");
         }
+    }
+
+    #[test]
+    fn the_open_revision_brings_what_it_has_replaced_whenever_that_was_first_stored() {
+        let state = serde_json::json!({
+            "phase": "Staged", "revision": "fix", "stable": "off", "previous": "on", "earlier": ["old"], "replaced": ["on"],
+        });
+        let state = serde_json::from_value(state).unwrap();
+        assert_eq!(of_open(vec!["fix", "unrecorded", "old"], &state), ["fix", "on", "unrecorded"]);
     }
 }

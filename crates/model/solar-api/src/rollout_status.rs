@@ -128,6 +128,9 @@ pub struct RolloutStatus {
     /// The stages that the last unfinished revisions have passed, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed: Vec<PassedStages>,
+    /// The unfinished revisions that the open one has replaced, the newest first. It may contain their changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replaced: Vec<String>,
     /// The id of the last request from `rollout undo` or `rollout resume` that was handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_request: Option<String>,

@@ -15,6 +15,7 @@ use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::reporting::condition;
 use solar_core::rollout;
+use solar_core::rollout::source::Source;
 use solar_core::store::table::{CachedObject as _, IndexKey};
 use solar_core::target_report::{Chart, Trouble};
 use solar_core::targets::{CachedTarget, refusal};
@@ -117,10 +118,11 @@ impl<'s> Grid<'s> {
             snapshot.ask(Query::one(&Object::new("ComponentVersion", &release.content.component_version)));
             let version = snapshot.cache.component_versions.get(&release.content.component_version);
             let commit = commits::wanted(&snapshot.cache, release);
+            let patch = Source::Patch.words().filter(|_| release.is_as_committed == Some(false));
             Column {
                 unique_name: release.status.get().effective_unique_name,
                 content: version.map(|version| release.content.id(version)),
-                version: version.map(|version| label(&version.chart_version, commit.as_deref())),
+                version: version.map(|version| label(&version.chart_version, commit.as_deref().or(patch))),
                 commit,
                 has_stages: release.rollout.is_some(),
                 is_built: release.commit.is_some() || release.is_as_committed.is_some(),

@@ -220,10 +220,10 @@ impl Triggers for CachedRevision {
 }
 
 impl CachedRevision {
-    /// Returns the version of its chart, without the hash that `build` appends.
+    /// Returns the version of its chart, without the hash that `build` appends, or else the name of its ComponentVersion.
     pub fn plain_version(&self) -> &str {
         let version = self.chosen.as_deref().unwrap_or(&self.version.chart_version);
-        let version = if version.is_empty() { &self.version.tag } else { version };
+        let version = if version.is_empty() { &self.version.meta.name.name } else { version };
         version.split("+content.").next().unwrap_or(version)
     }
 }

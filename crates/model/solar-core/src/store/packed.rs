@@ -322,7 +322,7 @@ pack_fields! {
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
-        withdrawn, withdrawn_versions, passed, last_request, revisions, without_health, unproven, next, soak_pause_time,
+        withdrawn, withdrawn_versions, passed, replaced, last_request, revisions, without_health, unproven, next, soak_pause_time,
         soak_repeats, stalled_seconds, expedited, expedites, accepted_content, stall, fallbacks, open_time, first_open_time
     }
     api::Fallback { stage, revision }

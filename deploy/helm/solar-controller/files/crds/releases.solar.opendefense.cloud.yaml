@@ -1537,6 +1537,13 @@ spec:
                     description: The uid of the Release. Another one means that it was restored from a backup.
                     nullable: true
                     type: string
+                  replaced:
+                    description: >-
+                      The unfinished revisions that the open one has replaced, the newest first. It
+                      may contain their changes.
+                    items:
+                      type: string
+                    type: array
                   reportRequestTime:
                     description: When the time of the soak ran out. It ends with reports that are not older.
                     format: date-time
