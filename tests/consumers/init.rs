@@ -166,7 +166,7 @@ fn bad_input_and_a_dry_run_change_nothing() {
         (format!("{IMAGE} --pull-config ../pull.json"), "Pass credentials with --registry-config"),
         (format!("{IMAGE} {LOGINS} --registry-config ../wrong.json"), "the login cannot push to"),
         (format!("{IMAGE} {LOGINS} --pull-config ../wrong.json"), "the login cannot pull from"),
-        (format!("{IMAGE} --registry-config ../push.json"), "Pass one that can only pull with --pull-config"),
+        (format!("{IMAGE} --registry-config ../push.json"), "Pass a pull-only login with --pull-config"),
         (format!("{IMAGE} {LOGINS} --pull-config ../push.json"), "is the login that pushes"),
         (format!("{IMAGE} {LOGINS} --pull-config pull.json"), "its secret could be committed"),
         (format!("{IMAGE} {LOGINS} --secrets-dir ../link/secrets"), "its secrets could be committed"),

@@ -117,7 +117,7 @@ impl TypedValueParser for Address {
     }
 }
 
-/// Checks everything, and then creates what is missing.
+/// Checks everything, and then creates the missing parts.
 ///
 /// # Errors
 /// Names the cause, and says whether anything may have changed.

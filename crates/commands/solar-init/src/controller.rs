@@ -94,7 +94,7 @@ fn is_unfinished(records: &[Value]) -> bool {
         && matches!(labels["status"].as_str(), Some("pending-install" | "failed"))
 }
 
-/// Names the Deployment of a controller, or the Lease of one that runs outside the cluster.
+/// Names the Deployment of a controller, or its Lease if it runs outside the cluster.
 async fn running(cluster: Cluster<'_>, now: Timestamp) -> Result<Option<String>, String> {
     let labelled = ListParams::default().labels("app.kubernetes.io/name=solar-controller");
     let deployments = cluster.list(("apps/v1", "Deployment"), "", &labelled).await?;

@@ -43,7 +43,7 @@ pub(crate) fn decide(
         (None, Some(saved)) => {
             let entries = Entries::from([(ENTRY.to_owned(), saved)]);
             check(&entries).map_err(
-                |_| "the file of --signing-key is too short for a key: name the one that `init` has saved",
+                |_| "the file of --signing-key is too short for a key: name the file that `init` has saved",
             )?;
             Ok(Source::Restored(entries))
         }

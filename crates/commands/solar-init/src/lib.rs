@@ -1,6 +1,6 @@
 //! `init`: sets up the management cluster and a checkout, so that the first commit is signed, staged and undone if it fails.
 //!
-//! [`Setup::check`] reads and checks everything, and [`Setup::carry_out`] then creates what is missing. No step replaces a key, a
+//! [`Setup::check`] reads and checks everything, and [`Setup::carry_out`] then creates the missing parts. No step replaces a key, a
 //! Secret or a file of the checkout, so a repeated run finishes an interrupted one.
 //!
 //! This crate is an internal part of the program, and may change in any release.

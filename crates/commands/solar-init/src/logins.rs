@@ -39,7 +39,7 @@ impl Login {
         json!({ "auths": { host: entry } }).to_string()
     }
 
-    /// Fails if this login for the clusters is the one that pushes.
+    /// Fails if this login for the clusters is the push login.
     pub fn check_differs(&self, push: &Self) -> Result<(), String> {
         if self.credentials != push.credentials {
             return Ok(());
@@ -131,7 +131,7 @@ impl<'a> Trial<'a> {
             }
             Some(_) => format!("the login {start}: {error}. Pass another one with {flag}"),
             None => format!(
-                "the clusters {start} without a login: {error}. Pass one that can only pull with {flag}, because a cluster that \
+                "the clusters {start} without a login: {error}. Pass a pull-only login with {flag}, because a cluster that \
                  can push could change what other clusters install"
             ),
         }
@@ -178,7 +178,7 @@ impl<'a> Trial<'a> {
         if client.check_push(&puller, repository).await.is_ok() {
             warning(match login {
                 Some(_) => {
-                    "the pull login can push, so one cluster could block the updates of all others. Use one that can only pull"
+                    "the pull login can push, so one cluster could block the updates of all others. Use a pull-only login"
                 }
                 None => {
                     "this registry accepts pushes without a login, so anyone who reaches it can block the updates of all clusters"

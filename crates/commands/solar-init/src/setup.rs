@@ -125,7 +125,7 @@ impl<'a> Setup<'a> {
         Ok(Self { job, checkout, private, branch, controller, registry, push, pull, key, accounts, files })
     }
 
-    /// Creates what is missing, and prints each step. `apply` stores the objects of a file as members of the pipeline's set.
+    /// Creates the missing objects and files, and prints each step. `apply` stores the objects of a file as members of the pipeline's set.
     ///
     /// The key is stored before a Registry names it. Otherwise, a repeated run would take a missing key for a lost one.
     pub fn carry_out(&self, apply: impl FnOnce(&Path) -> Result<(), String>) -> Result<(), String> {

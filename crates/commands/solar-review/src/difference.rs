@@ -194,7 +194,7 @@ fn effect(before: Option<&Object>, after: Option<&Object>, replaces_crds: bool) 
     }
 }
 
-/// Returns what is shown for `value`: only whether it differs from its `counterpart`.
+/// Returns the text for `value`: only whether it differs from its `counterpart`.
 fn hidden(value: &Value, counterpart: Option<&Value>, if_changed: &str) -> Value {
     match counterpart {
         _ if value == RANDOM => Value::from(RANDOM),

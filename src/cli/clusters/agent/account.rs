@@ -246,7 +246,7 @@ impl<'a> Account<'a> {
         found.is_ok_and(|it| it.and_then(|it| it.metadata.uid).as_deref() != Some(uid))
     }
 
-    /// Creates what is missing, and returns the uid of the ServiceAccount.
+    /// Creates the missing objects and files, and returns the uid of the ServiceAccount.
     pub async fn create(&self) -> Result<String, String> {
         let target = self.target;
         // This command creates the empty TargetReport. The agent may not, because RBAC cannot limit `create` to one name.

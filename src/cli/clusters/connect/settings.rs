@@ -289,7 +289,7 @@ fn as_taint(Toleration { key, value, effect, .. }: &Toleration) -> String {
     format!("{}{}{}", key.as_deref().unwrap_or("*"), part("=", value), part(":", effect))
 }
 
-/// Returns a sentence for each setting that changes, and one for those that stay and are not the default.
+/// Returns a sentence for each setting that changes, and another for the unchanged settings that differ from their defaults.
 pub(super) fn sentences(installed: &Installed, [defaults, present, wanted]: [&Settings; 3]) -> Vec<String> {
     let (mut sentences, mut kept) = (Vec::new(), Vec::new());
     for &setting in Setting::value_variants().iter().filter(|it| installed.holds(**it)) {
