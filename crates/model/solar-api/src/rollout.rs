@@ -39,8 +39,8 @@ pub struct Rollout {
     /// How the first revision reaches the Targets: `AtOnce`, the default, or `Staged`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_install: Option<FirstInstall>,
-    /// How many Targets of each stage may already be silent when a revision opens, such as `2` or `50%`. They get the
-    /// revision once it is stable. Without it, they count for `maxSilent`.
+    /// How many Targets of each stage may already be silent when a revision opens, such as `2` or `50%`, rounded up. They
+    /// get the revision once it is stable. Without it, they count for `maxSilent`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_share")]
     pub max_offline: Option<IntOrString>,

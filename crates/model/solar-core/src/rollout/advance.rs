@@ -250,7 +250,7 @@ impl Run<'_> {
         if self.stages.is_paused {
             return self.waits(
                 RolloutReason::Paused,
-                "is paused: run `rollout resume`, or unset spec.rollout.paused",
+                "is paused: if git sets spec.rollout.paused, remove it there. Otherwise run `rollout resume`",
             );
         }
         Ok(())
@@ -336,7 +336,7 @@ impl Run<'_> {
         for at in over {
             flow = flow.and(self.batches(at));
         }
-        flow
+        flow.and_then(|()| self.check_offline_changes())
     }
 
     /// Gives all Targets the revision of a Release that has lost `spec.rollout`. It does not become stable, because it has

@@ -168,6 +168,32 @@ impl<'a> Run<'a> {
         }
     }
 
+    /// Stalls if offline Targets share a change that no other Target has tried. They would all get it at once when they return.
+    pub(super) fn check_offline_changes(&mut self) -> Flow {
+        if self.state.expedited || self.members.iter().all(|it| it.offline.is_empty()) {
+            return Ok(());
+        }
+        let tried: Vec<_> = (0..self.members.len()).flat_map(|at| self.tried_in(at)).collect();
+        let untried = Untried::of(self.members.iter().flat_map(Members::changes), &tried, true);
+        for (at, members) in self.members.iter().enumerate() {
+            let offline = members.offline.iter().filter(|name| !self.skipped.contains(name));
+            let names: Vec<_> = offline
+                .filter(|name| members.candidate(name).is_some_and(|it| untried.includes(it.1)))
+                .collect();
+            if !names.is_empty() {
+                let why = format!(
+                    "has stopped in stage {}, because only offline Targets get a part of its change: bring one of {} back to try it, \
+                     or run `rollout skip`",
+                    self.stages.name(at),
+                    listed(names.iter().copied())
+                );
+                self.note_stall(at, Stall::SILENT, names);
+                return self.waits(RolloutReason::BudgetExceeded, &why);
+            }
+        }
+        Ok(())
+    }
+
     /// Stalls if a first Target has fallen silent after it got the change, which may have cut it off.
     pub(super) fn check_first_silence(&mut self, at: usize, tally: &Tally<'a>) -> Flow {
         let lost = tally.silent.iter().find(|(name, _)| self.as_first(at, name).is_some_and(|it| !it.silent));

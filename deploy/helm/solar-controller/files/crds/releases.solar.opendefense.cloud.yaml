@@ -671,8 +671,8 @@ spec:
                     type: string
                   maxOffline:
                     description: |-
-                      How many Targets of each stage may already be silent when a revision opens, such as `2` or `50%`. They get the
-                      revision once it is stable. Without it, they count for `maxSilent`.
+                      How many Targets of each stage may already be silent when a revision opens, such as `2` or `50%`, rounded up. They
+                      get the revision once it is stable. Without it, they count for `maxSilent`.
                     nullable: true
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:

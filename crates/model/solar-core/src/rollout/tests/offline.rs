@@ -63,6 +63,22 @@ fn the_first_stage_still_needs_a_done_target() {
 }
 
 #[test]
+fn offline_targets_that_share_an_untried_change_stop_the_rollout() {
+    let stages = tolerating("100%", json!({}));
+    check(&stages, &[(0, "d1 d1n1n1", "Complete")]);
+    check(&stages, &[(0, "d1 d1n2", "Complete")]);
+    check(&stages, &[(0, "d1 d2n2n2", "Complete")]);
+    check(
+        &stages,
+        &[
+            (0, "d1 d1n2n2", "BudgetExceeded rest"),
+            (1, "d1 d1w2n2", "Progressing rest +c"),
+            (2, "d1 d1d2n2", "Complete"),
+        ],
+    );
+}
+
+#[test]
 fn a_stage_of_offline_targets_still_needs_its_approval() {
     check(&tolerating("100%", json!({ "approval": "Manual" })), &[(0, "d n", "AwaitingApproval canary")]);
 }
