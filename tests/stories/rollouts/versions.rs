@@ -19,6 +19,7 @@ use test_support::{REGISTRY, Simulation, on_paused_time};
 
 use super::applications::{SCAN, TARGETS, chart, user, versions};
 use super::plan;
+use crate::quick::stages::{expect, staged};
 
 /// Returns a fleet that follows `1.x`, and runs 1.0.0. The last stage has these further fields.
 pub(super) async fn following(rest: Value) -> Simulation {
@@ -556,6 +557,29 @@ fn an_undo_leaves_the_content_of_a_release_from_apply_to_git() {
         assert_eq!((versions(&sim), counts(&sim)), both('5', 5));
         assert_eq!(release(&sim)["spec"], spec);
     });
+}
+
+#[test]
+fn now_finishes_a_revert_that_waits_for_a_freeze_in_git() {
+    for is_named in [false, true] {
+        on_paused_time(move || async move {
+            let sim = staged(json!({}), json!({})).await;
+            edit(&sim, replicas(2)).await;
+            let good = release(&sim)["status"]["rollout"]["revision"].take();
+            edit(&sim, replicas(3)).await;
+            let stamp = json!({ APPLIED_ANNOTATION: r#"{"orders":{"paused":true}}"# });
+            sim.patch("releases", "fleet", "web", json!({ "metadata": { "annotations": stamp } })).await;
+            edit(&sim, json!({ "rollout": { "paused": true } })).await;
+            edit(&sim, replicas(2)).await;
+            expect(&sim, "Paused", &[3, 3, 3]);
+
+            let all = ["undo", "--now", "--to-revision", good.as_str().unwrap()];
+            command(&sim, if is_named { &all[..] } else { &all[..2] }).await.unwrap();
+            assert_eq!(counts(&sim), [2, 2, 2]);
+            let said = printed(&sim, "resume fleet/web").await.unwrap();
+            assert!(said.contains("overrides the pause in git"), "{said}");
+        });
+    }
 }
 
 #[test]

@@ -94,6 +94,14 @@ pub(super) async fn user(client: &Client) -> Option<String> {
     review.status?.user_info?.username
 }
 
+/// Returns a sentence about the pause that git has given to `release`, according to the stamp of `apply`.
+fn overridden_pause(release: &Release) -> Option<&'static str> {
+    let stamp: Value = serde_json::from_str(release.annotations().get(APPLIED_ANNOTATION)?).ok()?;
+    (stamp["orders"]["paused"] == true).then_some(
+        " That overrides the pause in git, such as a freeze, until the next change of the Release. `rollout pause` stops it again.",
+    )
+}
+
 impl Subject<'_> {
     /// Returns how the revision stands. The same order has another effect once that changes.
     pub fn standing(&self) -> &'static str {
@@ -223,7 +231,9 @@ impl Subject<'_> {
         let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None, Vec::new()));
         let again = withdrawn
             .map(|it| format!(" The withdrawn revision {} starts again at the first stage.", it.revision));
-        let effect = format!("The rollout of Release {} is resumed.{}", self.name, again.unwrap_or_default());
+        let (again, in_git) =
+            (again.unwrap_or_default(), overridden_pause(&self.release).unwrap_or_default());
+        let effect = format!("The rollout of Release {} is resumed.{again}{in_git}", self.name);
         Edit::new([("/spec/rollout/paused", false.into())].into_iter().chain(request), effect)
     }
 

@@ -109,6 +109,38 @@ fn undo_under_way<'a>(
     }
 }
 
+/// Returns the open revision if it reverts the stable one, so that `--now` is to finish it. Fails where the command could mean two
+/// revisions, because a wrong guess would reach all Targets.
+fn revert_under_way<'a>(state: &'a RolloutStatus, last: Option<&Request>) -> Result<Option<&'a str>, String> {
+    let RolloutStatus { revision, stable, previous, .. } = state;
+    let is_repeated = last.is_some_and(|it| {
+        it.action == Action::UndoNow && it.revision == *revision && it.to.as_ref() == Some(stable)
+    });
+    if revision == stable || is_repeated {
+        return Ok(None);
+    }
+    if rollout::was_stable(state, revision) {
+        // If the stable revision was a return itself, the open one may be the fault that it has repaired.
+        let is_doubtful = state.earlier.contains(stable)
+            || state.stall.is_some()
+            || rollout::withdrawal(state, revision).is_some();
+        if previous.as_ref() == Some(revision) && !is_doubtful {
+            return Ok(Some(revision));
+        }
+        return Err(format!(
+            "it is returning from revision {stable} to the earlier revision {revision}. To finish that at once, add \
+             --to-revision {revision}. To take it back, add --to-revision {stable}"
+        ));
+    }
+    match previous {
+        Some(previous) if state.revisions.iter().all(|it| it.revision == *stable) => Err(format!(
+            "no Target has revision {revision}, so --now would change none. To take the stable revision {stable} back, add \
+             --to-revision {previous}. To withdraw only revision {revision}, leave out --now"
+        )),
+        _ => Ok(None),
+    }
+}
+
 /// Returns how many Targets a rollout of `id` changes, not counting a return from the `withdrawn` revision. A Target may
 /// have no revision yet, as after a takeover.
 fn to_change(state: &RolloutStatus, id: &str, withdrawn: Option<&str>) -> i32 {
@@ -215,6 +247,9 @@ impl Subject<'_> {
         let last = rollout::CachedRollout::of(&self.release).and_then(|it| it.request);
         let to = match to {
             None => undo_under_way(state, last.as_ref(), now)
+                .and_then(
+                    |it| if now && it.is_none() { revert_under_way(state, last.as_ref()) } else { Ok(it) },
+                )
                 .map_err(|why| format!("Release {name} stays as it is: {why}"))?,
             named => named,
         };
@@ -236,7 +271,8 @@ impl Subject<'_> {
                 .zip(revision.chart.as_ref())
                 .is_some_and(|(chosen, wanted)| chosen != wanted.version && manager.is_none());
         let is_requested = withdraws || now || has_other_version || undone != id || !versions.is_empty();
-        if let Some(manager) = manager.filter(|_| !withdraws && !has_other_version) {
+        let replaces_stable = now && id != state.stable;
+        if let Some(manager) = manager.filter(|_| !withdraws && !has_other_version && !replaces_stable) {
             let is_possible = undone != id && destination(state, is_complete, to, true).is_ok();
             let faster = if is_possible {
                 ". If that is too slow, add --now to send the earlier revision to all Targets first"
@@ -247,9 +283,8 @@ impl Subject<'_> {
                 "{manager} applies Release {name}, and there is nothing to withdraw: revert the commit{faster}"
             ));
         }
-        let has_effect = withdraws && (spec.chart.is_some() || manager.is_some())
-            || has_other_version
-            || now && id != state.stable;
+        let has_effect =
+            withdraws && (spec.chart.is_some() || manager.is_some()) || has_other_version || replaces_stable;
         if spec == self.release.spec && !has_effect {
             return self.without_change(id, to.is_some());
         }
@@ -265,7 +300,7 @@ impl Subject<'_> {
         let taken_back =
             all.find(undone).map(|it| taken_back(&name.namespace, &it.spec, &revision)).unwrap_or_default();
         let is_only_version = !versions.is_empty() && taken_back.iter().all(|it| it.path == "chart.version");
-        said.push(match manager.filter(|_| !is_only_version) {
+        said.push(match manager.filter(|_| !is_only_version && undone != id) {
             Some(manager) => format!("{manager} applies Release {name}, so its content stays: revert the commit."),
             None if withdraws && keeps_spec && id == state.stable && !now => {
                 format!("The spec of Release {name} is as it was, so it stays.")
@@ -477,6 +512,30 @@ mod tests {
                 expected,
                 "{revision} {to} {now}"
             );
+        }
+    }
+
+    #[test]
+    fn now_finishes_a_revert_and_asks_where_it_could_mean_two_revisions() {
+        let on = |id: &str| json!([{ "revision": id, "targets": 1 }]);
+        for (open, (field, value), expected) in [
+            ("v1", ("revisions", on("v2")), Ok(Some("v1"))),
+            ("v1", ("revisions", on("v1")), Ok(Some("v1"))),
+            ("v1", ("earlier", json!(["v2"])), Err("--to-revision v1. To take it back")),
+            ("v1", ("withdrawn", json!([{ "revision": "v1" }])), Err("--to-revision v1. To take it back")),
+            ("v0", ("earlier", json!(["v0"])), Err("--to-revision v0. To take it back")),
+            ("v2", ("revisions", on("v2")), Ok(None)),
+            ("v3", ("revisions", on("v3")), Ok(None)),
+            ("v3", ("revisions", on("v2")), Err("--to-revision v1. To withdraw")),
+            ("v3", ("previous", Value::Null), Ok(None)),
+        ] {
+            let mut state = json!({ "phase": "Staged", "revision": open, "stable": "v2", "previous": "v1" });
+            state[field] = value;
+            let state = serde_json::from_value(state).unwrap();
+            match (revert_under_way(&state, None), expected) {
+                (Err(said), Err(part)) => assert!(said.contains(part), "{said}"),
+                (found, expected) => assert_eq!(found.ok(), expected.ok(), "{open} {field}"),
+            }
         }
     }
 
