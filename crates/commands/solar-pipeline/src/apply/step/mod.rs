@@ -145,6 +145,11 @@ pub(super) fn decide(
         Some(Value::Array(_)) => fields::owners(object, path) != [MANAGER],
         stored => stored.is_some_and(Value::is_object),
     };
+    // A field that returns to its default is not applied, so a second owner would keep its value.
+    let is_reset = |path: &Path| fields::get(&applied, path).is_none();
+    let replaces = old.is_none()
+        || !removed.is_empty()
+        || changed.iter().any(|it| is_reset(it) || needs_replacement(it));
     Ok(Step {
         action: if old.is_none() && changed.is_empty() && removed.is_empty() {
             Action::Adopt
@@ -152,7 +157,7 @@ pub(super) fn decide(
             Action::Update
         },
         after: Some(merged(object, &wanted, (&changed, &removed), old.is_none())),
-        replaces: old.is_none() || !removed.is_empty() || changed.iter().any(needs_replacement),
+        replaces,
         applied: Some(applied),
         overwritten,
         differing: names(&added),

@@ -191,3 +191,18 @@ fn a_thaw_keeps_the_pause_of_a_command() {
         assert_eq!(object["spec"]["rollout"]["paused"], is_paused, "{events}");
     }
 }
+
+#[test]
+fn a_field_that_returns_to_its_default_is_replaced() {
+    for (before, after, replaces) in [
+        ("paused: true, undoAfter: 5m", "undoAfter: 5m", true),
+        ("gate: Rendered, undoAfter: 5m", "undoAfter: 5m", true),
+        ("paused: true", "paused: false", false),
+        ("undoAfter: 5m", "undoAfter: 9m", false),
+    ] {
+        let object = stored(MANAGER, &format!("rollout: {{{before}}}"), "");
+        let git = manifest(&format!("rollout: {{{after}}}"));
+        let step = decide(&git, Some(&object), &set("apps"), &Flags::default()).unwrap();
+        assert_eq!(step.replaces, replaces, "{before} to {after}");
+    }
+}
