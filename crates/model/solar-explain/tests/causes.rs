@@ -247,11 +247,12 @@ fn the_advice_for_a_silent_cluster_follows_the_problem_of_its_report() {
 
 #[test]
 fn the_command_for_a_rollout_follows_from_its_status() {
-    for (reason, withdrawn, expected) in [
-        ("AwaitingApproval", "r0", "approve fleet/web --revision r1"),
-        ("OutsideWindow", "r0", "status fleet/web"),
-        ("Paused", "r0", "resume fleet/web"),
-        ("Paused", "r1", "status fleet/web"),
+    for (reason, withdrawn, is_as_committed, expected) in [
+        ("AwaitingApproval", "r0", Some(true), "approve fleet/web --revision r1"),
+        ("OutsideWindow", "r0", None, "status fleet/web"),
+        ("Paused", "r0", None, "resume fleet/web"),
+        ("Paused", "r0", Some(true), "status fleet/web"),
+        ("Paused", "r1", None, "status fleet/web"),
     ] {
         let spec = json!({ "componentVersionRef": { "name": "web-1" }, "rollout": {} });
         let mut release = object(
@@ -262,7 +263,9 @@ fn the_command_for_a_rollout_follows_from_its_status() {
         );
         release["status"]["rollout"] = json!({ "phase": "Staged", "revision": "r1", "stable": "r0", "releaseUID": "web", "withdrawn": [{ "revision": withdrawn }] });
         let mut cache = Cache::default();
-        cache.insert(CachedRelease::from(&serde_json::from_value::<api::Release>(release).unwrap()));
+        let mut release = CachedRelease::from(&serde_json::from_value::<api::Release>(release).unwrap());
+        release.is_as_committed = is_as_committed;
+        cache.insert(release);
         let facts = Facts { cache: &cache, is_missing: &|_| false, unwritten: &BTreeMap::new() };
         let found = explain(facts, &Object::new("Release", &ObjectName::new("fleet", "web"))).unwrap();
         assert_eq!(advice::in_cache(&cache, &found).command, format!("solar-controller rollout {expected}"));

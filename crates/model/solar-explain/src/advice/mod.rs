@@ -63,9 +63,18 @@ pub fn in_cache(cache: &Cache, explanation: &Explanation) -> Advice {
 fn open_rollout(cache: &Cache, explanation: &Explanation) -> Option<Advice> {
     let name = &explanation.object().name;
     let reason = &*explanation.condition.as_ref().filter(|it| it.type_ == rolled_out::TYPE)?.reason;
-    let state = cache.releases.get(name)?.rollout_state()?;
+    let release = cache.releases.get(name)?;
+    let state = release.rollout_state()?;
     // A withdrawn revision that is applied again counts as paused, but `rollout resume` may need the stages back.
     let is_withdrawn = reason == rolled_out::PAUSED && withdrawal(state, &state.revision).is_some();
+    // The cache does not know who has paused a Release from git, and a copied `rollout resume` would break a freeze.
+    if reason == rolled_out::PAUSED && !is_withdrawn && release.is_as_committed.is_some() {
+        return Some(Advice::new(
+            "If it is paused in git, as in a freeze, wait until `paused: true` is removed from its file or its defaults.yaml. Only resume it if a command has paused it.",
+            format!("solar-controller rollout status {}", word(&name.to_string())),
+            "defaults#freeze",
+        ));
+    }
     Some(rollout_of(name, if is_withdrawn { rolled_out::WITHDRAWN } else { reason }, Some(&state.revision)))
 }
 
