@@ -1,7 +1,7 @@
 //! What a change of the defaults means for the Releases, although it may change no workload.
 
 use kube::ResourceExt as _;
-use solar_api::{FirstInstall, Release};
+use solar_api::{FirstInstall, Release, ReleaseSpec};
 use solar_build::defaults::{ANNOTATION, lost};
 use solar_explain::escape;
 
@@ -19,6 +19,16 @@ pub(super) fn describe(before: &Installations, after: &Installations, report: &m
             report.warnings.push(escape::line(&format!(
                 "Release {name} loses {what}. Its defaults came from {file}: check that it still lies below that file, and does \
                  not opt out by mistake"
+            )));
+        }
+        if let Some(old) = old
+            && let Some(file) = old.annotations().get(ANNOTATION).or(new.annotations().get(ANNOTATION))
+            && let Some(kinds) = no_longer_kept(&old.spec, &new.spec)
+        {
+            report.likely.push(FailOn::Bypass);
+            report.warnings.push(escape::line(&format!(
+                "Release {name} no longer keeps {kinds}, so Helm may delete such objects. Its own helm.keep replaces the \
+                 whole list in {file}: name all kinds that it should keep"
             )));
         }
         let text = name.to_string();
@@ -40,6 +50,37 @@ pub(super) fn describe(before: &Installations, after: &Installations, report: &m
     }
 }
 
+/// Returns the kinds that `old` keeps and `new` does not.
+fn no_longer_kept(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<String> {
+    let [mut kinds, kept] = [old, new].map(|it| it.with_defaults().helm.keep.clone().unwrap_or_default());
+    kinds.retain(|kind| !kept.iter().any(|it| it == kind || it == "*"));
+    (!kinds.is_empty()).then(|| kinds.join(", "))
+}
+
 fn is_paused(release: &Release) -> bool {
     release.spec.rollout.as_ref().is_some_and(|it| it.paused)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_kind_is_lost_if_neither_the_list_nor_safe_keeps_it() {
+        for (old, new, expected) in [
+            (json!(["Namespace", "Service"]), json!(["Secret"]), Some("Namespace, Service")),
+            (json!(["Namespace"]), json!(["Secret", "Namespace"]), None),
+            (json!(["Namespace"]), json!(["*"]), None),
+            (json!(["*"]), json!(["Secret"]), Some("*")),
+            (json!(["Namespace", "Service"]), json!(null), Some("Service")),
+            (json!(null), json!(["Namespace"]), Some("CustomResourceDefinition")),
+        ] {
+            let [before, after] = [&old, &new].map(|it| -> ReleaseSpec {
+                serde_json::from_value(json!({ "defaults": "Safe", "helm": { "keep": it } })).unwrap()
+            });
+            assert_eq!(no_longer_kept(&before, &after).as_deref(), expected, "{old} {new}");
+        }
+    }
 }
