@@ -132,7 +132,7 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
     let (mut files, names) = releases::files(&moving, &aside, options);
     files.extend(registries::files(&moving, options));
     let (mut report, steps) = (
-        report::write(&applications, names.len(), options),
+        report::write(&applications, names.len(), options, disk),
         steps::write(&applications, &names, &files, options),
     );
     if !steps.is_empty() {

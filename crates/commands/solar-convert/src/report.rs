@@ -2,15 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::Options;
+use solar_build::defaults;
+
 use crate::application::{Application, Content, Fate};
 use crate::checkout::relative;
 use crate::output::{ASIDE, one_line};
+use crate::{Disk, Options};
 
 /// Texts, each with the names that it is about.
 type Section<'a> = BTreeMap<&'a str, BTreeSet<String>>;
 
-pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options) -> String {
+pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options, disk: &dyn Disk) -> String {
     let with = |fate: Fate| all.iter().filter(move |it| it.fate == fate);
     let (mut left_out, mut obstacles, mut notes, mut restarts) =
         (Section::new(), Section::new(), Section::new(), Section::new());
@@ -78,6 +80,7 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
         }
         some => some,
     };
+    text.extend(defaults_above(options, disk));
     let left_out = count(Fate::Retires) + count(Fate::Creates) + count(Fate::IsFlux);
     text + &format!(
         "Applications: {} converted, {} set aside, {left_out} left out. Releases: {releases}. Targets: {}.\n",
@@ -85,6 +88,18 @@ pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options)
         count(Fate::SetAside),
         targets.len()
     )
+}
+
+/// Returns a note if a file of defaults applies to the output.
+fn defaults_above(options: &Options, disk: &dyn Disk) -> Option<String> {
+    let mut files = options.output.ancestors().map(|it| it.join(defaults::FILE));
+    let file = files.find(|it| disk.text(it).is_some_and(|text| text.contains(defaults::KIND)))?;
+    let stages = if options.canary.is_some() { " The stage of --canary replaces its stages." } else { "" };
+    Some(format!(
+        "Defaults: {} also applies to these Releases, which this report does not cover. If it has restartOnConfig, Pods of \
+         manifests that use a ConfigMap or a Secret of their folder restart once.{stages}\n\n",
+        one_line(&relative(&options.directory, &file))
+    ))
 }
 
 /// Returns a finding without what to do about it, which only an application with a Release needs.
