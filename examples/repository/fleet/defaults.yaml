@@ -12,5 +12,6 @@ spec:
     undoAfter: 5m
     maxOffline: 50%
     stages:
-      - {name: canary, targetSelector: {matchLabels: {ring: canary}}, minTargets: 0}
+      # The soak is short so that you can try this example. Without the field, it is 5m.
+      - {name: canary, targetSelector: {matchLabels: {ring: canary}}, minTargets: 0, soak: 5s}
       - {name: production, batchSize: 25%}

@@ -58,14 +58,13 @@ fn phase_of(rollout: &Condition) -> Phase {
 /// What a rollout waits for, and a bar for each stage. If that `is_told` elsewhere on the page, one word is enough.
 pub(super) fn progress(release: &CachedRelease, is_told: bool, now: Timestamp) -> Markup {
     let stages = release.status.get().rollout.map(|it| it.stages).unwrap_or_default();
-    let revision = release.rollout_state().map(|it| it.revision.as_str());
     html! {
         @if let Some(rollout) = rollout(release).filter(|it| is_told && (phase_of(it).is_broken() || phase_of(it) == Phase::Idle)) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } }
         } @else if let Some(rollout) = rollout(release) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (parts::prose(&rollout.message, now)) }
             @if phase_of(&rollout).is_broken() || phase_of(&rollout) == Phase::Idle {
-                @let Advice { fix, command, .. } = advice::rollout_of(&release.meta.name, &rollout.reason, revision);
+                @let Advice { fix, command, .. } = advice::for_release(release, &rollout.reason);
                 p { (parts::prose(&fix, now)) " " code { (text(&as_typed(&command))) } }
             }
         }

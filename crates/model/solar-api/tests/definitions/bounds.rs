@@ -364,7 +364,7 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
             count += 1;
         }
     }
-    assert_eq!(count, 33);
+    assert_eq!(count, 34);
 }
 
 #[cfg(feature = "all-tests")]

@@ -13,6 +13,7 @@ use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reference_grant::effect;
+use solar_core::release::CachedRelease;
 use solar_core::rollout::withdrawal;
 use solar_core::store::cache::Cache;
 
@@ -59,23 +60,28 @@ pub fn in_cache(cache: &Cache, explanation: &Explanation) -> Advice {
         .unwrap_or_else(|| of(explanation))
 }
 
-/// Returns the remedy for the condition `RolledOut`, for the revision that the Release has now.
+/// Returns the remedy if `explanation` ends at the condition `RolledOut`.
 fn open_rollout(cache: &Cache, explanation: &Explanation) -> Option<Advice> {
-    let name = &explanation.object().name;
     let reason = &*explanation.condition.as_ref().filter(|it| it.type_ == rolled_out::TYPE)?.reason;
-    let release = cache.releases.get(name)?;
-    let state = release.rollout_state()?;
-    // A withdrawn revision that is applied again counts as paused, but `rollout resume` may need the stages back.
-    let is_withdrawn = reason == rolled_out::PAUSED && withdrawal(state, &state.revision).is_some();
-    // The cache does not know who has paused a Release from git, and a copied `rollout resume` would break a freeze.
-    if reason == rolled_out::PAUSED && !is_withdrawn && release.is_as_committed.is_some() {
-        return Some(Advice::new(
+    Some(for_release(cache.releases.get(&explanation.object().name)?, reason))
+}
+
+/// Returns the remedy for a `reason` of `RolledOut`, for the revision that `release` has now.
+pub fn for_release(release: &CachedRelease, reason: &str) -> Advice {
+    let (name, state) = (&release.meta.name, release.rollout_state());
+    match reason {
+        // A withdrawn revision that is applied again counts as paused, but `rollout resume` may need the stages back.
+        rolled_out::PAUSED if state.is_some_and(|it| withdrawal(it, &it.revision).is_some()) => {
+            rollout(name, rolled_out::WITHDRAWN)
+        }
+        // The cache does not know who has paused a Release from git, and a copied `rollout resume` would break a freeze.
+        rolled_out::PAUSED if release.is_as_committed.is_some() => Advice::new(
             "If it is paused in git, as in a freeze, wait until `paused: true` is removed from its file or its defaults.yaml. Only resume it if a command has paused it.",
             format!("solar-controller rollout status {}", word(&name.to_string())),
             "defaults#freeze",
-        ));
+        ),
+        _ => rollout_of(name, reason, state.map(|it| &*it.revision)),
     }
-    Some(rollout_of(name, if is_withdrawn { rolled_out::WITHDRAWN } else { reason }, Some(&state.revision)))
 }
 
 /// Returns the remedy if a grant that was probably meant for a refused reference has a mistake.
@@ -384,7 +390,7 @@ pub fn rollout(release: &ObjectName, reason: &str) -> Advice {
 }
 
 /// Like [`rollout`], but an approval names `revision`, so that a copied command cannot approve a later one.
-pub fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) -> Advice {
+fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) -> Advice {
     let (stalled, waits) = ("troubleshoot#a-rollout-has-stalled", "release#rolledout");
     let (fix, verb, page) = match reason {
         rolled_out::BUDGET_EXCEEDED => {
