@@ -30,6 +30,12 @@ struct Runner {
     workflow: Value,
 }
 
+#[test]
+fn the_manual_prints_the_workflow_for_gitlab() {
+    let text = include_str!("../../examples/repository/.gitlab-ci.yml");
+    assert!(include_str!("../../docs/guides/pipelines.md").contains(&format!("```yaml\n{text}```")));
+}
+
 impl Runner {
     /// The example and its workflow get `namespace` in place of `fleet`.
     fn new(file: &str, namespace: &'static str) -> Option<Self> {
