@@ -194,6 +194,7 @@ fleet/web  1.0.0 (8edd166)  1 current, 3 behind  AwaitingApproval
 fleet/db   1.0.0 (8edd166)  4 current            Paused
 9 Releases: current. Add --all to see them.
 What runs where: solar-controller status release/fleet/web
+What runs where: solar-controller status release/fleet/db
 What the waiting change contains: solar-controller rollout diff fleet/web
 
 ";
