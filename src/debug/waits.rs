@@ -10,6 +10,7 @@ use solar_core::render_task::{CachedRenderTask, RENDER_TASK};
 use solar_core::reporting::condition;
 use solar_core::reporting::wording::counted;
 use solar_core::store::actor::{ActorKey, ActorKind};
+use solar_core::store::table::IndexKey;
 use solar_core::targets::TARGET;
 use solar_explain::advice::{self, Advice};
 use solar_explain::{Cause, Explanation, Facts, Object, escape, explain};
@@ -187,13 +188,27 @@ impl Sources<'_> {
                     Some(failure) => {
                         let since = Some(failure.last_transition_time.0);
                         chain.push(Link::object(kind, &key.object, "has failed workloads", since));
-                        chain.breaks(failure.message, list_workloads(&key.object));
+                        match self.failing_cluster(&key.object) {
+                            Some(explanation) => {
+                                self.follow(&mut chain, key, explanation);
+                                // Another Release may fail on that cluster, too.
+                                chain.cause = failure.message;
+                            }
+                            None => chain.breaks(failure.message, list_workloads(&key.object)),
+                        }
                     }
                     None => self.actor(&mut chain, key, kind),
                 }
             }
         }
         chain
+    }
+
+    /// Returns the explanation of the first Target of `release` whose cluster reports a failure, as `trace` finds it.
+    fn failing_cluster(&self, release: &ObjectName) -> Option<Explanation> {
+        let bindings = self.facts.cache.release_bindings.by(&IndexKey::Release(release.clone()));
+        let mut explained = bindings.filter_map(|it| explain(self.facts, &Object::new("Target", &it.target)));
+        explained.find(|it| it.cause == Cause::ClusterFails)
     }
 
     /// Adds the objects of `explanation`, and then its cause, or what the controller does for the last of them.

@@ -328,7 +328,8 @@ fn status_lists_the_changes_that_wait_for_a_person_and_what_it_cannot_check() {
     let printed = fleet.prints(&["status"]);
     for said in [
         "\nWaiting: Release fleet/web: because of AwaitingApproval\n",
-        "\n  solar-controller rollout approve fleet/web\n",
+        // This status names no revision, and an approval without one would pass whatever is open.
+        "\n  solar-controller rollout status fleet/web\n",
         "\nWaiting: Release fleet/night: because of OutsideWindow\n  Wait for the window",
         "\nCause: Release fleet/lost: because of TooFewTargets\n  Add a Target",
         "\nCause: Release fleet/undone: because of Withdrawn\n  Correct or revert",

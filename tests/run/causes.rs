@@ -103,7 +103,10 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
         let (_, page) =
             solar_page::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await;
         let page = page.replace("<code>", "`").replace("</code>", "`");
-        assert!(page.contains(subject) && page.contains(&fix), "{subject}: {fix} {page}");
+        // The first page names an outage by its Release, because many reports may show it.
+        let is_outage = path == "/" && subject.starts_with("TargetReport ");
+        let named = if is_outage { traced.trim_start_matches("release/") } else { subject };
+        assert!(page.contains(named) && page.contains(&fix), "{named}: {fix} {page}");
     }
     Some((subject.to_owned(), fix))
 }

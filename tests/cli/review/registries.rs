@@ -118,7 +118,7 @@ fn a_plan_against_a_cluster_and_the_diff_of_two_revisions_show_objects() {
     let Some(team) = Repository::example_releases().map(Team::with) else { return };
     team.kubectl(&["label", "targets", "--all", "--overwrite", "solar.opendefense.cloud/simulate=pulling"]);
     team.kubectl(&["label", "target", "lab", "ring=canary"]);
-    team.replace("fleet/defaults.yaml", "minTargets: 0", "soak: 1s");
+    team.replace("fleet/defaults.yaml", "minTargets: 0, soak: 5s", "soak: 1s");
     let run = |line: &str| {
         let mut command = team.connected("solar-controller");
         Ran::of(command.args(line.split(' ')).args([

@@ -40,7 +40,7 @@ fn a_crash_after_the_installation_stops_the_rollout_and_is_undone() {
         let generation = release(&sim)["metadata"]["generation"].take();
         pass(Duration::from_mins(1)).await;
         expect(&sim, "Withdrawn", &[1, 1, 1]);
-        assert!(message(&sim).ends_with("simulated: out of memory"), "{}", message(&sim));
+        assert!(message(&sim).contains("simulated: out of memory. 3 of 3 Targets run"), "{}", message(&sim));
         assert!(has_event(&sim, "RevisionWithdrawn"));
         assert_eq!(release(&sim)["metadata"]["generation"], generation);
 

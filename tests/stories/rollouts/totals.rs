@@ -54,8 +54,9 @@ fn the_tiles_count_each_target_by_its_worst_workload() {
         label(&sim, "c1", SIMULATE_LABEL, "silent").await;
         command(&sim, &["undo"]).await.unwrap();
         assert_eq!(tiles(&sim, None).await, "1 Failed, 2 Current");
+        // The crash may be the cause of the silence, so it still counts.
         pass(Duration::from_mins(20)).await;
-        assert_eq!(tiles(&sim, None).await, "1 Silent, 2 Current");
+        assert_eq!(tiles(&sim, None).await, "1 Failed, 2 Current");
 
         label(&sim, "c1", SIMULATE_LABEL, "running").await;
         let spec = json!({ "renderRegistryRef": { "name": "charts" } });

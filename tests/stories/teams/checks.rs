@@ -91,7 +91,8 @@ fn a_failed_check_withdraws_its_revision_after_undo_after() {
         pass(Duration::from_mins(2)).await;
         let (_, reason, message) = sim.condition("Release", "bakery", "cake", "RolledOut").unwrap();
         assert!(
-            reason == "Withdrawn" && message.contains("the check smoke for stage rest: Slow"),
+            reason == "Withdrawn"
+                && message.contains("the check smoke for stage rest, and was taken back: Slow"),
             "{message}"
         );
         assert_eq!(has(&sim, "cake"), [1, 1]);
