@@ -47,7 +47,7 @@ fn a_changed_release_names_its_commit_until_it_is_patched() {
         team.release("db", "");
         let first = team.repository.commit("Add both");
         let next = format!("wait --commit {first:.8} -n {}\n", team.namespace);
-        team.apply("").writes(&["db", "web"]).gives(0, &[&next]);
+        team.apply("").gives(0, &["2 created", &next]);
         assert_eq!(named("web").as_ref(), Some(&first));
 
         team.release("web", &format!("{spec}, values: {{a: 2}}"));
