@@ -49,17 +49,19 @@ impl Job<'_> {
             beside(naming.ok_or("it is not the pull Secret of a Registry of the Target's namespace")?, name);
         let secret: Secret = get(self.management, &name).await?;
         docker_config(&secret).ok_or_else(|| format!("Secret {name} has no valid {DOCKER_CONFIG}"))?;
-        self.check_pull_only(&name, &secret, registries).await?;
-        Ok(secret)
+        self.push_login(&name, &secret, registries).await?.map_or(Ok(secret), Err)
     }
 
-    /// Fails if the Secret `name` may have the login with which one of the `registries` pushes.
-    async fn check_pull_only(
+    /// Returns a sentence if the Secret `name` has the login with which one of the `registries` pushes.
+    ///
+    /// # Errors
+    /// Says that it may have, because a push Secret cannot be read.
+    async fn push_login(
         &self,
         name: &ObjectName,
         secret: &Secret,
         registries: &[Registry],
-    ) -> Result<(), String> {
+    ) -> Result<Option<String>, String> {
         let pushing =
             registries.iter().filter_map(|it| Some(beside(it, &it.spec.solar_secret_ref.as_ref()?.name)));
         for push in pushing.collect::<BTreeSet<_>>() {
@@ -69,12 +71,12 @@ impl Job<'_> {
                 format!("Secret {name} may have the login that pushes ({why})")
             })?;
             if push == *name || found.is_some_and(|it| shares_login(secret, &it)) {
-                return Err(format!(
+                return Ok(Some(format!(
                     "Secret {name} has the login that pushes, with which one cluster could change all others"
-                ));
+                )));
             }
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Returns the copies of the Secrets in `--pull-secret`, by their name on the cluster.
@@ -86,7 +88,8 @@ impl Job<'_> {
             let config = docker_config(&secret).ok_or_else(|| {
                 format!("Secret {name} has no valid {DOCKER_CONFIG}: create it with `kubectl create secret docker-registry`")
             })?;
-            if let Err(why) = self.check_pull_only(&full_name, &secret, registries).await {
+            // An account that only connects clusters should not be able to read the push Secret, so that is no fault.
+            if let Ok(Some(why)) = self.push_login(&full_name, &secret, registries).await {
                 warning(&format!("{why}. Give clusters a user that can only pull"));
             }
             let copy_name = checks::name_on_cluster(name, &config, registries)?;
