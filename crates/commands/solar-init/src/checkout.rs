@@ -137,7 +137,7 @@ impl Checkout {
     }
 }
 
-/// Prefers the default branch of the remote, then the first of the `usual` ones that exist, and then the `current` one.
+/// Prefers the default branch of the remote, then the first existing branch in `usual`, and then the `current` branch.
 fn default_branch<'a>(remote: Option<&'a str>, usual: &'a str, current: Option<&'a str>) -> &'a str {
     let local = || usual.lines().next().or(current)?.strip_prefix("refs/heads/");
     remote.and_then(|it| it.strip_prefix("refs/remotes/origin/")).or_else(local).unwrap_or("main")

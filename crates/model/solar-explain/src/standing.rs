@@ -84,7 +84,7 @@ pub fn sees_all(snapshot: &Snapshot) -> bool {
         && DELIVERIES.iter().all(|kind| snapshot.listing(kind) == Some(&Ok(())))
 }
 
-/// Finds the standings of many Targets. The cells of a Target take long to compute, so it only asks for those that can matter.
+/// Finds the standings of many Targets. The cells of a Target take long to compute, so it only computes them where they matter.
 pub struct Standings<'s> {
     snapshot: &'s Snapshot,
     /// The Releases that ask for something that a ready Target may lack.
