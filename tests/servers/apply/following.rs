@@ -154,14 +154,22 @@ fn wait_follows_commits_with_an_account_that_only_reads() {
         wait("").gives(1, &["web", "no database"]);
         team.apply("").writes_nothing();
         wait("").gives(1, &["no database"]);
+        team.repository.git(&["commit", "--amend", "--message=Reworded"]);
+        team.apply("--allow-other-history").writes(&[]);
+        wait("").gives(1, &["no database"]);
+        team.merge().writes(&[]);
+        wait("").gives(1, &["no database"]);
+        team.repository.write("README.md", "No Release changes.");
+        team.merge().writes(&[]);
+        wait("").gives(0, &["No workload is affected", "unrelated failure", "no database"]);
         team.release("db", "targetSelector: {}");
         team.merge().writes(&["db"]);
         wait("").gives(0, &["db"]);
 
-        team.repository.git(&["revert", "--no-edit", "HEAD~"]);
+        team.repository.git(&["revert", "--no-edit", "HEAD~3"]);
         team.apply("").writes(&["web"]);
         wait("").gives(0, &["web"]);
-        wait("--commit HEAD~2").gives(1, &["revert"]);
+        wait("--commit HEAD~4").gives(1, &["revert"]);
         team.patch("web", "spec: {values: {hotfix: 1}}");
         wait("").gives(1, &["spec.values"]);
 

@@ -59,6 +59,16 @@ impl Checkout {
         Ok(Some(self.ask(async |git| git.ask(&arguments).await).await?.is_some()))
     }
 
+    /// Returns whether `later` takes the place of `earlier`: it has the same files, or a history without that commit. An empty
+    /// commit does the first, and an amended or squashed one the second. A shallow clone only knows the first.
+    pub(crate) async fn replaces(&self, later: &str, earlier: &str) -> Result<bool, String> {
+        if self.contains(later, earlier).await? != Some(true) {
+            return Ok(!self.is_shallow().await?);
+        }
+        let arguments = ["diff-tree", "--quiet", "-r", earlier, later, "--"];
+        Ok(earlier != later && self.ask(async |git| git.ask(&arguments).await).await?.is_some())
+    }
+
     /// Returns whether the clone lacks older commits.
     pub async fn is_shallow(&self) -> Result<bool, String> {
         self.ask(Git::is_shallow).await

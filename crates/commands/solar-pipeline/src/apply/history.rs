@@ -21,8 +21,8 @@ pub(super) fn last_change<'a>(record: &'a Record, key: &Key) -> Option<(&'a Run,
 /// Makes `run` the last one, and returns its number. `files` has the [`public`] hash of each manifest.
 ///
 /// An object that a stopped run or a run by hand has written is unchanged by now. The new run takes that change over, because nobody
-/// would follow it otherwise.
-pub(super) fn add(record: &mut Record, mut run: Run, files: &BTreeMap<&Key, String>) -> u64 {
+/// would follow it otherwise. The same goes for the last `replaced` runs, whose commits were amended, squashed or repeated.
+pub(super) fn add(record: &mut Record, mut run: Run, files: &BTreeMap<&Key, String>, replaced: usize) -> u64 {
     let own = std::mem::take(&mut run.changes);
     run.number = record.runs.last().map_or(1, |it| it.number + 1);
     let is_repeated = |it: &mut Run| {
@@ -34,7 +34,8 @@ pub(super) fn add(record: &mut Record, mut run: Run, files: &BTreeMap<&Key, Stri
     } else {
         let is_by_hand =
             |it: &Run| record.guard.is_some() && run.prunes && !it.prunes || it.is_dirty && !run.is_dirty;
-        let settled = record.runs.iter().rposition(|it| it.progress == Progress::Finished && !is_by_hand(it));
+        let lasting = &record.runs[..record.runs.len() - replaced];
+        let settled = lasting.iter().rposition(|it| it.progress == Progress::Finished && !is_by_hand(it));
         let open = record.runs[settled.map_or(0, |at| at + 1)..].iter().flat_map(|it| &it.changes);
         let is_wanted =
             |it: &Change| it.after.as_ref() == files.get(&it.key) && (run.prunes || it.after.is_some());
@@ -119,10 +120,15 @@ mod tests {
             ("X hand a=1", "Y", 2, "a=1"),
             ("X hand a=1", "Y hand", 2, ""),
             ("X hand dirty a=1", "Y hand", 2, "a=1"),
+            ("X replaced a=1 c=", "Y", 2, "a=1 c="),
+            ("X replaced a=1,Y replaced b=2", "Z b=1", 2, "a=1 b=1"),
+            ("X a=1,Y replaced b=1", "Z", 2, "b=1"),
+            ("X killed a=1,Y replaced", "Z", 2, "a=1"),
         ] {
             let runs = earlier.split(',').map(run).collect();
             let mut record = Record { runs, guard: Some(Default::default()), ..Record::default() };
-            let found = (add(&mut record, run(new), &files), record.runs.pop().unwrap().changes);
+            let replaced = earlier.matches("replaced").count();
+            let found = (add(&mut record, run(new), &files, replaced), record.runs.pop().unwrap().changes);
             assert_eq!(found, (number, run(expected).changes), "{earlier} then {new}");
         }
     }

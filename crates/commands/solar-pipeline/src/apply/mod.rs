@@ -275,7 +275,8 @@ impl Job<'_> {
             changes,
             ..Run::default()
         };
-        let number = history::add(&mut record, run, &files);
+        let replaced = self.origin.replaced(&record.runs).await?;
+        let number = history::add(&mut record, run, &files, replaced);
         record.places.extend(manifests.iter().map(|it| Place::of(&it.key)));
         if self.flags.prune {
             let commit = self.origin.clean_commit().map(str::to_owned).or(base);

@@ -10,6 +10,7 @@ use super::guard::Relation;
 use super::manifest::COMMIT;
 use crate::fields;
 use crate::git::{self, Checkout};
+use crate::record::Run;
 
 /// The checkout, the commit and the paths of a run.
 #[derive(Clone, Debug, Default)]
@@ -91,6 +92,18 @@ impl Origin {
     /// Returns the commit, if it has exactly these files.
     pub fn clean_commit(&self) -> Option<&str> {
         self.commit.as_deref().filter(|_| self.uncommitted.is_none())
+    }
+
+    /// Returns how many of the last `runs` have commits that HEAD [replaces](Checkout::replaces).
+    pub(super) async fn replaced(&self, runs: &[Run]) -> Result<usize, String> {
+        let Some((checkout, head)) = self.checkout.as_ref().zip(self.clean_commit()) else { return Ok(0) };
+        for (count, run) in runs.iter().rev().enumerate() {
+            match &run.commit {
+                Some(commit) if checkout.replaces(head, commit).await? => {}
+                _ => return Ok(count),
+            }
+        }
+        Ok(runs.len())
     }
 
     /// Compares HEAD with the `recorded` commit, if both exist.

@@ -180,7 +180,7 @@ impl Board {
 
     pub fn judge(&mut self, subject: &Subject, now: Timestamp) -> Result<Report, Blind> {
         let (mut report, rules) = (Report::new(subject), interest::rules(subject));
-        if subject.verdict != WaitState::Done || subject.objects.is_empty() {
+        if subject.verdict != WaitState::Done {
             return Ok(report);
         }
         self.widen(subject, &rules);
