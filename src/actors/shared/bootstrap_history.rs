@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use jiff::Timestamp;
-use oci_registry::{Digest, Endpoint, MANIFEST_MEDIA_TYPE, Manifest, OciError, Reference, chart_layer};
-use solar_api::RenderTaskType;
+use oci_registry::{
+    Digest, Endpoint, MANIFEST_MEDIA_TYPE, Manifest, OciError, Reference, chart_layer,
+    is_placeholder_manifest,
+};
 use solar_core::access::failed_check::FailedCheck;
 use solar_core::access::host;
 use solar_core::charts::layout;
@@ -13,7 +15,6 @@ use solar_core::naming::identity::Workload;
 use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_task::InstalledRelease;
-use solar_core::store::table::IndexKey;
 use solar_core::targets::{self, CachedTarget, EarlierCharts, HistoryLookUp, Installation};
 use solar_render::TargetKeys;
 use solar_render::limits::MAX_CHART;
@@ -22,8 +23,14 @@ use super::app::App;
 use super::error::failed_check;
 use super::{access, bootstrap_tags, signing};
 
-/// How many of the newest tags are tried. A tag may be gone by now, or hold the placeholder of a cleanup.
-const ATTEMPTS: usize = 3;
+/// What a tag among the bootstrap charts holds.
+enum Tagged {
+    /// Nothing that this program has made for a cluster: the tag is gone, or has the placeholder of a cleanup or a chart of SolAr.
+    Nothing,
+    /// Something that may say what the cluster runs, and why it cannot be read.
+    Unreadable(&'static str),
+    Chart(Manifest, Installation),
+}
 
 /// Looks up the charts of `target` and of its former names in `registry`. `up_to` comes from the step that asks for this look-up.
 /// If the Target was restored from a backup, that backup is older than `since`.
@@ -75,28 +82,40 @@ async fn charts_of(
     };
     let versions = bootstrap_tags::versions(app, &endpoint, &repository, known).await.map_err(failed)?;
     let mut charts = EarlierCharts { highest: versions.highest, installation: None };
-    for version in versions.existing.range(after + 1..).rev().take(ATTEMPTS) {
-        let found = read(app, &endpoint, target, &repository, *version).await.map_err(failed)?;
-        let Some((manifest, installation)) = found else { continue };
-        // The next chart repeats parts of this record, so the controller must have written it.
-        let is_trusted = match secret {
-            None => true,
-            Some(secret) => {
-                let keys = signing::keys(app, secret, target).await;
-                let keys =
-                    keys.map_err(|error| FailedCheck { blamed: error.cause(), ..error.to_string().into() })?;
-                is_signed(app, &endpoint, &repository, &manifest, &keys).await.map_err(failed)?
+    for version in versions.existing.range(after + 1..).rev() {
+        let tag = layout::bootstrap_tag(*version);
+        let objection = match read(app, &endpoint, target, &repository, *version).await.map_err(failed)? {
+            Tagged::Nothing => continue,
+            Tagged::Unreadable(why) => format!(
+                "{repository}:{tag} {why}, so it is unknown what the cluster runs: repair that chart. If it is foreign or \
+                 lost, delete its tag"
+            ),
+            Tagged::Chart(manifest, installation) => {
+                // The next chart repeats parts of this one, even the key for logins, so the controller must have written it.
+                let is_trusted = match secret {
+                    None => true,
+                    Some(secret) => {
+                        let keys = signing::keys(app, secret, target).await;
+                        let keys = keys.map_err(|error| FailedCheck {
+                            blamed: error.cause(),
+                            ..error.to_string().into()
+                        })?;
+                        is_signed(app, &endpoint, &repository, &manifest, &keys).await.map_err(failed)?
+                    }
+                };
+                if is_trusted {
+                    charts.installation = Some(installation);
+                    break;
+                }
+                format!(
+                    "{repository}:{tag} is not signed with a key of Target {target}: delete that tag if it is foreign. If it \
+                     is genuine, remove spec.signingSecretRef from Registry {registry} until the Target is ready"
+                )
             }
         };
-        if !is_trusted && !has_bootstrap_task(app, target) {
-            let tag = layout::bootstrap_tag(*version);
-            return Err(format!(
-                "{repository}:{tag} is not signed with a key of Target {target}: delete that tag if it is foreign. If it is \
-                 genuine, remove spec.signingSecretRef from Registry {registry} until the Target is ready"
-            )
-            .into());
+        if *version > HistoryLookUp::known_without_registry(&app.cache.read(), target) {
+            return Err(objection.into());
         }
-        charts.installation = is_trusted.then_some(installation);
         break;
     }
     Ok(charts)
@@ -114,13 +133,6 @@ pub(in crate::actors) async fn is_trusted(
     let keys = signing::keys(app, &secret.name, &target.meta.name).await.ok()?;
     let manifest = app.patient_registry.manifest(endpoint, repository, &Reference::tag(tag)).await.ok()??;
     is_signed(app, endpoint, repository, &manifest, &keys).await.ok()
-}
-
-/// Returns whether a RenderTask records what the cluster of `target` runs, so that the registry is not the only source.
-fn has_bootstrap_task(app: &App, target: &ObjectName) -> bool {
-    let cache = app.cache.read();
-    let mut tasks = cache.render_tasks.by(&IndexKey::Owner(target.clone()));
-    tasks.any(|task| task.type_ == RenderTaskType::Bootstrap)
 }
 
 /// Returns whether the repository has a signature of `manifest` by one of `keys`. Signing again gives the same bytes.
@@ -141,20 +153,22 @@ async fn is_signed(
     Ok(false)
 }
 
-/// Returns the manifest of a bootstrap chart of `target`, and its record. Charts of earlier templates need their release
-/// charts for it.
+/// Reads a bootstrap chart of `target`. Charts of earlier templates need their release charts for that.
 async fn read(
     app: &App,
     endpoint: &Endpoint,
     target: &ObjectName,
     repository: &str,
     version: i64,
-) -> Result<Option<(Manifest, Installation)>, OciError> {
-    let chart = pull(app, endpoint, repository, &layout::bootstrap_tag(version)).await?;
-    let Some((manifest, tgz)) = chart else { return Ok(None) };
+) -> Result<Tagged, OciError> {
+    let (manifest, tgz) = match pull(app, endpoint, repository, &layout::bootstrap_tag(version)).await? {
+        Ok(chart) => chart,
+        Err(other) => return Ok(other),
+    };
     let Some((chart, record)) = solar_render::read_bootstrap(&tgz).zip(solar_render::read_record(&tgz))
     else {
-        return Ok(None);
+        let is_foreign = solar_render::is_of_another_program(&tgz);
+        return Ok(if is_foreign { Tagged::Nothing } else { Tagged::Unreadable("is damaged") });
     };
     let mut releases = Vec::new();
     for (name, release) in &chart.releases {
@@ -165,7 +179,7 @@ async fn read(
             release.note_values(values, None);
         }
         if let Some(tag) = release.incomplete.clone().filter(|_| is_own)
-            && let Some((_, tgz)) = pull(app, endpoint, &charts, &tag).await?
+            && let Ok((_, tgz)) = pull(app, endpoint, &charts, &tag).await?
             && let Some(content) = solar_render::read_release(&tgz)
             && let Some(workload) =
                 Workload::parse(&format!("{}/{}/", content.component, content.target_namespace))
@@ -175,21 +189,31 @@ async fn read(
         releases.push(release);
     }
     let removed = record.removed.iter().map(Into::into).collect();
-    Ok(Some((manifest, Installation { version, chart: chart.name.into(), releases, removed })))
+    let record = Arc::new(record.record);
+    Ok(Tagged::Chart(manifest, Installation { version, chart: chart.name.into(), releases, removed, record }))
 }
 
-/// Returns the manifest and the packaged chart at a tag, or `None` if the tag has no chart that this account may read.
+/// Returns the manifest and the packaged chart at a tag, or else what the tag holds.
 async fn pull(
     app: &App,
     endpoint: &Endpoint,
     repository: &str,
     tag: &str,
-) -> Result<Option<(Manifest, Bytes)>, OciError> {
+) -> Result<Result<(Manifest, Bytes), Tagged>, OciError> {
     let pulled = async {
         let manifest = app.patient_registry.manifest(endpoint, repository, &Reference::tag(tag)).await?;
-        let layer = manifest.as_ref().and_then(|manifest| chart_layer(&manifest.bytes));
-        let Some((layer, _)) = layer.filter(|(_, size)| *size <= MAX_CHART as u64) else { return Ok(None) };
-        Ok(manifest.zip(app.patient_registry.blob(endpoint, repository, &layer, MAX_CHART).await?))
+        let Some(manifest) = manifest.filter(|it| !is_placeholder_manifest(&it.bytes)) else {
+            return Ok(Err(Tagged::Nothing));
+        };
+        let Some((layer, _)) = chart_layer(&manifest.bytes).filter(|(_, size)| *size <= MAX_CHART as u64)
+        else {
+            return Ok(Err(Tagged::Unreadable("is no Helm chart, or is too large")));
+        };
+        let tgz = app.patient_registry.blob(endpoint, repository, &layer, MAX_CHART).await?;
+        Ok(tgz.map(|tgz| (manifest, tgz)).ok_or(Tagged::Unreadable("has lost its content")))
     };
-    pulled.await.or_else(|error: OciError| if error.is_unauthorized() { Ok(None) } else { Err(error) })
+    let refused = Tagged::Unreadable("may not be pulled with the Registry's push Secret");
+    pulled
+        .await
+        .or_else(|error: OciError| if error.is_unauthorized() { Ok(Err(refused)) } else { Err(error) })
 }

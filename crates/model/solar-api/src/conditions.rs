@@ -12,6 +12,7 @@ pub const STALLED: &[&str] = &[
     releases_rendered::ALL_RELEASE_BINDINGS_FILTERED,
     releases_rendered::REGISTRY_BINDING_CONFLICT,
     releases_rendered::HELD_BACK,
+    bootstrap_ready::REPLACED,
     accepted::UNIQUE_NAME_TAKEN,
     accepted::INVALID_UNIQUE_NAME,
     accepted::ANTI_AFFINITY,
@@ -147,6 +148,8 @@ pub mod bootstrap_ready {
     pub const RENDERING: &str = "Rendering";
     /// Earlier conditions are not True yet.
     pub const WAITING: &str = "Waiting";
+    /// Another management cluster has taken over the Target's cluster.
+    pub const REPLACED: &str = "Replaced";
 }
 
 /// `Ready` of a Target.
@@ -175,6 +178,7 @@ pub mod ready {
         super::releases_rendered::RELEASE_FAILED,
         super::releases_rendered::PENDING,
         super::bootstrap_ready::FAILED,
+        super::bootstrap_ready::REPLACED,
         super::bootstrap_ready::RENDERING,
         super::bootstrap_ready::WAITING,
     ];

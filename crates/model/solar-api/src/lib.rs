@@ -8,6 +8,7 @@
 #![allow(clippy::duplicated_attributes, reason = "columns of one definition share their types")]
 
 mod chart;
+mod chart_record;
 mod component;
 mod component_version;
 mod defaults;
@@ -42,6 +43,7 @@ pub mod conditions;
 pub mod names;
 
 pub use chart::{ChartSource, ChartStatus, HelmRepository, WithdrawnVersion};
+pub use chart_record::ChartRecord;
 pub use component::{Component, ComponentPackage, ComponentSpec, ComponentStatus};
 pub use component_version::{
     ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint, EntrypointType, HelmResource,

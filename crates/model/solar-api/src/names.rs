@@ -41,6 +41,18 @@ pub const CONFIRM_REMOVAL_ANNOTATION: &str = "solar.opendefense.cloud/confirm-re
 pub const REMOVAL_ANNOTATION_PREFIX: &str = "removal.solar.opendefense.cloud/";
 /// On the RenderTask of a bootstrap chart: the uid of the Target that has created it. A restore changes the owner only.
 pub const CREATED_BY_ANNOTATION: &str = "solar.opendefense.cloud/created-by";
+/// A new value on a Target gives it a new id as the writer of its charts. `recover` sets it.
+pub const WRITER_ANNOTATION: &str = "solar.opendefense.cloud/writer";
+/// On a Target, and on its bootstrap charts: a login that is encrypted to the key of its agent. `recover` sets it.
+pub const LOGIN_ANNOTATION: &str = "solar.opendefense.cloud/login";
+/// Beside [`LOGIN_ANNOTATION`] on a Target: what that login is for, so that `recover` does not replace it without a need.
+pub const LOGIN_OFFERED_ANNOTATION: &str = "solar.opendefense.cloud/login-offered";
+/// On a Target: when `agent-account --revoke` last ran, in RFC 3339. Its charts forget what earlier reports have said.
+pub const REVOKED_ANNOTATION: &str = "solar.opendefense.cloud/revoked";
+/// On a bootstrap chart: its [`ChartRecord`](crate::ChartRecord) without the login, as JSON.
+pub const RECORD_ANNOTATION: &str = "solar.opendefense.cloud/record";
+/// On a RenderArtifact: another management cluster is in charge of its tag, so the tag is never deleted.
+pub const REPLACED_ANNOTATION: &str = "solar.opendefense.cloud/replaced";
 /// A new value on a ComponentVersion requests a check at once.
 pub const AVAILABILITY_RECHECK_ANNOTATION: &str = "solar.opendefense.cloud/availability-recheck";
 /// The span that caused the latest change of a RenderTask or another object, in the W3C format `traceparent`.

@@ -9,6 +9,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::chart_record::ChartRecord;
 use crate::component_version::{Entrypoint, HelmResource, ResourceAccess};
 use crate::schema;
 use crate::shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
@@ -266,6 +267,9 @@ pub struct BootstrapInput {
     /// The unique names of the Releases that are bound, but are held without an entry in `releases`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<String>,
+    /// What the chart records about its writer and its cluster.
+    #[serde(default, skip_serializing_if = "ChartRecord::is_empty")]
+    pub record: ChartRecord,
 }
 
 /// A workload that was removed on purpose.

@@ -128,6 +128,15 @@ pub struct TargetStatus {
     /// The unique names of the Releases that only had other objects.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with_objects: Vec<String>,
+    /// The id under which this Target has pushed its last bootstrap chart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub writer: Option<String>,
+    /// The public key of the cluster's agent, as the newest bootstrap chart records it. `recover` encrypts a login to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_key: Option<String>,
+    /// Whether the cluster has reported, also to an earlier management cluster. The Target is then silent without a report.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub had_reported: bool,
 }
 
 /// A restore in the namespace of a Target, or of one of its Releases.

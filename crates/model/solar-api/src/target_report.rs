@@ -5,6 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::chart_record::ChartRecord;
 use crate::schema;
 
 /// What runs on the cluster of the Target with the same name.
@@ -50,6 +51,14 @@ pub struct TargetReportSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub agent_version: Option<String>,
+    /// The public key of the agent, which the Target records in a bootstrap chart. Absent from older agents, and from `report`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ChartRecord::MAX_KEY))]
+    pub agent_key: Option<String>,
+    /// Why the agent has ignored the login in its bootstrap chart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
+    pub ignored_login: Option<String>,
     /// The address from which the cluster pulls its bootstrap charts. A report does not count for another Target.
     #[serde(default, rename = "bootstrapURL", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]

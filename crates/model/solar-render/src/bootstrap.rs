@@ -82,7 +82,8 @@ pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, Rende
     let gaps: Vec<_> =
         entries.iter().map(|it| it.settings.len() + it.values.as_ref().map_or(0, String::len)).collect();
     let repeated = Repeated { text: &userdata, gaps: &gaps };
-    chart::build("spec.bootstrap.chart", &config.chart, &TEMPLATES, file.finish(), repeated)
+    let notes = crate::record::annotations(&config.input.record)?;
+    chart::build("spec.bootstrap.chart", &config.chart, &notes, &TEMPLATES, file.finish(), repeated)
 }
 
 /// Returns what the guard reads besides the entries, as JSON text.

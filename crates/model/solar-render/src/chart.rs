@@ -13,6 +13,7 @@ use crate::error::RenderError;
 use crate::helm_storage::{self, Repeated};
 use crate::limits::{LARGE_TGZ, MAX_CHART, MAX_FILE};
 use crate::package::{self, CHART_YAML, ChartFiles};
+use crate::record::Annotations;
 
 /// A Helm chart, as files and as a package.
 ///
@@ -31,7 +32,7 @@ pub struct RenderedChart {
     /// The content of Chart.yaml as JSON. In an OCI registry it is the config, with the media type
     /// `application/vnd.cncf.helm.config.v1+json`.
     pub config: Vec<u8>,
-    /// The annotations for the OCI manifest: title, version and optionally description. There is no timestamp.
+    /// The annotations for the OCI manifest: title, version, optionally description, and those of Chart.yaml. There is no timestamp.
     pub annotations: BTreeMap<String, String>,
 }
 
@@ -63,10 +64,11 @@ impl RenderedChart {
 
 /// Checks `config` and builds a chart from constant `templates` and the content of values.yaml.
 ///
-/// `field` is the path of `config` in the RenderTask.
+/// `field` is the path of `config` in the RenderTask. `notes` are the annotations of Chart.yaml.
 pub(crate) fn build(
     field: &str,
     config: &ChartConfig,
+    notes: &Annotations,
     templates: &[(&'static str, &'static str)],
     values: Vec<u8>,
     repeated: Repeated<'_>,
@@ -74,20 +76,21 @@ pub(crate) fn build(
     let mut files: ChartFiles =
         templates.iter().map(|(path, text)| (*path, Cow::Borrowed(text.as_bytes()))).collect();
     files.insert("values.yaml", Cow::Owned(values));
-    pack(field, config, files, repeated, SMALLER)
+    pack(field, config, notes, files, repeated, SMALLER)
 }
 
 /// Checks `config` and packs a chart with `files`. `advice` says what to do if it is too large.
 pub(crate) fn pack(
     field: &str,
     config: &ChartConfig,
+    notes: &Annotations,
     mut files: ChartFiles,
     repeated: Repeated<'_>,
     advice: &str,
 ) -> Result<RenderedChart, RenderError> {
     check::chart_name(&format!("{field}.name"), &config.name)?;
     check::chart_version(&format!("{field}.version"), &config.version)?;
-    files.insert(CHART_YAML, Cow::Owned(chart_yaml(config)));
+    files.insert(CHART_YAML, Cow::Owned(chart_yaml(config, notes)));
     check_sizes(&files, advice)?;
     let tgz = package::pack(&config.name, &files)
         .map_err(|error| RenderError(format!("{field}.name cannot be packed: {error}")))?;
@@ -97,8 +100,8 @@ pub(crate) fn pack(
         version: config.version.clone(),
         files,
         tgz,
-        config: config_json(config),
-        annotations: annotations(config),
+        config: config_json(config, notes),
+        annotations: annotations(config, notes),
     })
 }
 
@@ -123,7 +126,7 @@ pub(crate) fn check_sizes(
     Ok(())
 }
 
-fn chart_yaml(config: &ChartConfig) -> Vec<u8> {
+fn chart_yaml(config: &ChartConfig, notes: &Annotations) -> Vec<u8> {
     let mut file = DataFile::new();
     file.word("apiVersion", "v2");
     file.text("name", &config.name);
@@ -131,6 +134,9 @@ fn chart_yaml(config: &ChartConfig) -> Vec<u8> {
     file.word("type", "application");
     file.text("version", &config.version);
     file.text_if_any("appVersion", &config.app_version);
+    if !notes.is_empty() {
+        file.section("annotations", |file| notes.iter().for_each(|(key, text)| file.text(key, text)));
+    }
     file.finish()
 }
 
@@ -145,26 +151,30 @@ struct Metadata<'a> {
     api_version: &'static str,
     #[serde(skip_serializing_if = "str::is_empty")]
     app_version: &'a str,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    annotations: &'a Annotations,
     #[serde(rename = "type")]
     type_: &'static str,
 }
 
-fn config_json(config: &ChartConfig) -> Vec<u8> {
+fn config_json(config: &ChartConfig, notes: &Annotations) -> Vec<u8> {
     let metadata = Metadata {
         name: &config.name,
         version: &config.version,
         description: &config.description,
         api_version: "v2",
         app_version: &config.app_version,
+        annotations: notes,
         type_: "application",
     };
     serde_json::to_vec(&metadata).unwrap_or_default()
 }
 
-fn annotations(config: &ChartConfig) -> BTreeMap<String, String> {
+fn annotations(config: &ChartConfig, notes: &Annotations) -> BTreeMap<String, String> {
     [("title", &config.name), ("version", &config.version), ("description", &config.description)]
         .into_iter()
         .filter(|(_, text)| !text.is_empty())
         .map(|(key, text)| (format!("org.opencontainers.image.{key}"), text.clone()))
+        .chain(notes.iter().map(|(key, text)| ((*key).to_owned(), text.clone())))
         .collect()
 }

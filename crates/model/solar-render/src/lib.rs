@@ -37,6 +37,7 @@ mod helm_storage;
 pub mod limits;
 mod package;
 mod read;
+mod record;
 mod release;
 mod resources;
 mod signing;
@@ -52,9 +53,10 @@ pub use chart::RenderedChart;
 pub use error::RenderError;
 pub use package::{ChartFiles, unpack};
 pub use read::{
-    BootstrapContent, BootstrapRecord, ReleaseContent, WorkloadContent, accepts_mirror, read_bootstrap,
-    read_record, read_release, read_workload,
+    BootstrapContent, BootstrapRecord, ReleaseContent, WorkloadContent, accepts_mirror,
+    is_of_another_program, read_bootstrap, read_record, read_release, read_workload,
 };
+pub use record::record_of_manifest;
 pub use release::render_release;
 pub use resources::{render_package, render_resources};
 pub use signing::{Envelope, InvalidKeys, TRUST_POLICY, TargetKeys};

@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use solar_api::{BootstrapRelease, JsonObject, PullOptions, RemovalRecord, WorkloadSettings};
+use solar_api::{BootstrapRelease, ChartRecord, JsonObject, PullOptions, RemovalRecord, WorkloadSettings};
 
 use crate::package::{self, CHART_YAML};
+use crate::record;
 
 /// What a bootstrap chart installs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub struct BootstrapRecord {
     pub removed: Vec<RemovalRecord>,
     /// The values that releases have taken from the Target, by unique name.
     pub target_values: BTreeMap<String, JsonObject>,
+    /// Its writer and its cluster. Templates before version 8 record neither.
+    pub record: ChartRecord,
 }
 
 /// Where a release chart installs its workload.
@@ -60,6 +63,14 @@ struct Named {
     name: String,
 }
 
+/// The part of Chart.yaml that is read.
+#[derive(Deserialize)]
+struct Metadata {
+    name: String,
+    #[serde(default)]
+    annotations: BTreeMap<String, String>,
+}
+
 /// Reads a bootstrap chart. Returns `None` for anything else.
 pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
     #[derive(Deserialize)]
@@ -90,7 +101,7 @@ pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
         tag: String,
         digest: String,
     }
-    let (name, values) = read::<Values>(tgz)?;
+    let (Metadata { name, .. }, values) = read::<Values>(tgz)?;
     let releases = values.releases.into_iter().map(|(name, release)| {
         let Release { cert_secret_name, proxy_secret_name, provider, service_account_name, .. } = release;
         let options = PullOptions { cert_secret_name, proxy_secret_name, provider, service_account_name };
@@ -131,12 +142,21 @@ pub fn read_record(tgz: &[u8]) -> Option<BootstrapRecord> {
         #[serde(default)]
         removed: Vec<RemovalRecord>,
     }
-    let (_, values) = read::<Values>(tgz)?;
+    let (metadata, values) = read::<Values>(tgz)?;
+    let record = record::read(metadata.annotations)?;
     let Record { removed } = serde_json::from_str(values.record.as_deref().unwrap_or("{}")).ok()?;
     let taken =
         values.releases.into_iter().filter_map(|(name, release)| Some((name, release.target_values?)));
     let taken = taken.map(|(name, text)| Some((name, serde_json::from_str(&text).ok()?)));
-    Some(BootstrapRecord { removed, target_values: taken.collect::<Option<_>>()? })
+    Some(BootstrapRecord { removed, record, target_values: taken.collect::<Option<_>>()? })
+}
+
+/// Returns whether `tgz` is an intact Helm chart that no version of this program has made as a bootstrap chart, such as one of SolAr.
+pub fn is_of_another_program(tgz: &[u8]) -> bool {
+    let Ok(files) = package::unpack(tgz) else { return false };
+    let has_name = files.get(CHART_YAML).is_some_and(|it| serde_saphyr::from_slice::<Named>(it).is_ok());
+    // All template versions have this value, and their templates use it.
+    has_name && !files.values().any(|text| String::from_utf8_lossy(text).contains("userdataJSON"))
 }
 
 /// Reads a release chart. Returns `None` for anything else.
@@ -195,9 +215,9 @@ pub fn accepts_mirror(tgz: &[u8]) -> bool {
     templates.any(|(_, text)| String::from_utf8_lossy(text).contains(".Values.mirror"))
 }
 
-/// Returns the name of a chart and its values.yaml.
-fn read<V: DeserializeOwned>(tgz: &[u8]) -> Option<(String, V)> {
+/// Returns Chart.yaml and values.yaml of a chart.
+fn read<V: DeserializeOwned>(tgz: &[u8]) -> Option<(Metadata, V)> {
     let files = package::unpack(tgz).ok()?;
-    let chart: Named = serde_saphyr::from_slice(files.get(CHART_YAML)?).ok()?;
-    Some((chart.name, serde_saphyr::from_slice(files.get("values.yaml")?).ok()?))
+    let chart = serde_saphyr::from_slice(files.get(CHART_YAML)?).ok()?;
+    Some((chart, serde_saphyr::from_slice(files.get("values.yaml")?).ok()?))
 }

@@ -10,6 +10,7 @@ use crate::chart::{self, RenderedChart};
 use crate::data_file::DataFile;
 use crate::error::RenderError;
 use crate::helm_storage::Repeated;
+use crate::record::Annotations;
 use crate::source::Source;
 use crate::{check, values_json, values_template};
 
@@ -67,7 +68,14 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
     }
     let templates: Vec<_> =
         TEMPLATES.into_iter().chain(config.settings.never_adopts.then_some(ADOPTION)).collect();
-    chart::build("spec.release.chart", &config.chart, &templates, file.finish(), Repeated::default())
+    chart::build(
+        "spec.release.chart",
+        &config.chart,
+        &Annotations::new(),
+        &templates,
+        file.finish(),
+        Repeated::default(),
+    )
 }
 
 /// Returns the settings as Flux needs them. Kustomize reads a patch that begins with `[` as JSON, even if it is YAML.

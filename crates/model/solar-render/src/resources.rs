@@ -10,6 +10,7 @@ use crate::chart::{self, RenderedChart};
 use crate::error::RenderError;
 use crate::helm_storage::Repeated;
 use crate::package::ChartFiles;
+use crate::record::Annotations;
 use crate::values_json::to_json;
 
 /// Helm reads the resources as a file, so it never evaluates them.
@@ -92,5 +93,5 @@ fn pack(
     files.insert("templates/resources.yaml", Cow::Borrowed(TEMPLATE.as_bytes()));
     files.insert("resources.yaml", Cow::Owned(others.into_bytes()));
     files.extend((!crds.is_empty()).then(|| ("crds/crds.yaml", Cow::Owned(crds.into_bytes()))));
-    chart::pack("chart", config, files, Repeated::default(), "split the package")
+    chart::pack("chart", config, &Annotations::new(), files, Repeated::default(), "split the package")
 }

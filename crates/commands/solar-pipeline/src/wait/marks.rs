@@ -16,7 +16,7 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::reporting::condition;
 use solar_core::store::table::{CachedObject as _, IndexKey};
-use solar_core::target_report::{Silence, last_observation, standing};
+use solar_core::target_report::{Silence, last_observation};
 use solar_core::targets::{self, CachedTarget, TargetMemory, TargetOptions, TargetStep};
 use solar_core::{profile, rollout};
 use solar_explain::{Cause, Object};
@@ -208,10 +208,7 @@ impl Site<'_> {
     }
 
     fn contact_at(&self, time: jiff::Timestamp) -> Contact {
-        let report = self.view.cache().reports.get(&self.target.meta.name);
-        report.map_or(Contact::None, |it| {
-            standing(it, self.target, time).map_or_else(Contact::Lost, |_| Contact::Live)
-        })
+        Contact::of(self.view.cache(), self.target, time)
     }
 
     fn bindings(&self, release: &ObjectName) -> Vec<&Arc<CachedReleaseBinding>> {

@@ -267,7 +267,10 @@ fn bootstrap_input() -> Value {
         "name": "db", "release": "default/db", "identity": "db/release-db", "afterVersion": 2,
         "time": "2026-01-02T03:04:05Z", "confirmed": true, "inherited": true, "keep": true, "aheadSince": "2026-01-02T03:04:05Z",
     }]);
-    json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"] } })
+    let record = json!({
+        "writer": "b", "replaced": ["a"], "hadReported": true, "agentKey": "key", "login": "sealed", "revokedAt": "2026-01-02T03:04:05Z",
+    });
+    json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"], "record": record } })
 }
 
 fn cause() -> Value {
@@ -518,7 +521,7 @@ fn rendering() -> Vec<Full> {
                 "certificates": { "first.crt": "PEM" },
                 "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db" }],
                 "restores": [{ "namespace": "default", "name": "last-night", "time": "2026-01-02T03:04:05Z", "over": true }],
-                "withWorkloads": ["web"], "withObjects": ["crds"],
+                "withWorkloads": ["web"], "withObjects": ["crds"], "writer": "b", "agentKey": "key", "hadReported": true,
                 "observedGeneration": 1,
                 "conditions": [
                     condition("RegistryResolved", "True", "Resolved"),
@@ -540,7 +543,7 @@ fn rendering() -> Vec<Full> {
                 "observedAt": "2999-01-02T03:04:05Z",
                 "requestedAt": "2026-01-02T03:04:05Z",
                 "targetUID": "uid",
-                "reporter": "agent", "agentVersion": "0.1.0",
+                "reporter": "agent", "agentVersion": "0.1.0", "agentKey": "key", "ignoredLogin": "why",
                 "withoutPods": true, "templateVersion": 6, "bootstrapURL": "oci://registry.example/default/bootstrap-t",
                 "verifies": true, "trustedKeys": ["0a1b2c3d4e5f6a7b"], "unpulledImages": ["registry.example/web:1"],
                 "skippedHooks": ["web-1a2b3c4d"],

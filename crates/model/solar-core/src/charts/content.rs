@@ -19,7 +19,7 @@ use crate::store::memo::{LARGEST_INPUT, Memo};
 ///
 /// Increase it whenever the bytes change. It is part of the tags of release charts, so every chart is then rendered
 /// again.
-pub const TEMPLATE_VERSION: u32 = 7;
+pub const TEMPLATE_VERSION: u32 = 8;
 
 /// The input of a release chart, without the chart's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,11 +171,13 @@ fn by_host(by_address: Secrets) -> Secrets {
 /// Returns the content hash of the bootstrap chart with the name `chart`. `releases` are the rendered releases by unique name.
 ///
 /// When and how a removal came about is left out, so that a decision can be repeated. So is the list of held
-/// Releases: a new Release that cannot be delivered must not give a whole fleet new charts.
+/// Releases: a new Release that cannot be delivered must not give a whole fleet new charts. Of the `record`, the replaced writers
+/// and the fact that the cluster had reported only go along with the next chart.
 pub fn bootstrap_input(
     chart: &str,
     releases: &BTreeMap<String, api::BootstrapRelease>,
     removed: &[api::RemovalRecord],
+    record: &api::ChartRecord,
     userdata: PayloadHash,
 ) -> PayloadHash {
     let mut lines = Lines::default();
@@ -198,6 +200,8 @@ pub fn bootstrap_input(
         } = record;
         lines.text("removed", &json!([name, release, identity, after_version, keep]).to_string());
     }
+    let api::ChartRecord { writer, agent_key, login, revoked_at, replaced: _, had_reported: _ } = record;
+    lines.text("record", &json!([writer, agent_key, login, revoked_at]).to_string());
     lines.text("userdata", &userdata.to_hex());
     lines.hash()
 }
@@ -237,8 +241,9 @@ pub fn of_task(spec: &api::RenderTaskSpec) -> PayloadHash {
     match (spec.type_, &spec.release, &spec.bootstrap) {
         (api::RenderTaskType::Release, Some(config), _) => of_release(config),
         (api::RenderTaskType::Bootstrap, _, Some(config)) => {
-            let api::BootstrapInput { releases, removed, userdata, held: _ } = &config.input;
-            bootstrap_input(&config.chart.name, releases, removed, PayloadHash::of_object(Some(userdata)))
+            let api::BootstrapInput { releases, removed, userdata, record, held: _ } = &config.input;
+            let userdata = PayloadHash::of_object(Some(userdata));
+            bootstrap_input(&config.chart.name, releases, removed, record, userdata)
         }
         (api::RenderTaskType::Release, None, _) | (api::RenderTaskType::Bootstrap, _, None) => {
             Lines::default().hash()

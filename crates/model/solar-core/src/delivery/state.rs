@@ -7,7 +7,9 @@ use solar_api::{ChartState, Gate, WithdrawnVersion};
 
 use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
-use crate::target_report::{Chart, Contents, Health, Observation, Restarts, Silence, TroubleKind};
+use crate::store::cache::Cache;
+use crate::target_report::{Chart, Contents, Health, Observation, Restarts, Silence, TroubleKind, standing};
+use crate::targets::CachedTarget;
 
 /// One Release on one Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -140,12 +142,28 @@ pub enum State {
 /// Whether a cluster reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Contact {
-    /// Its Target has no report.
+    /// Its Target has no report, and expects none.
     None,
     /// Its report does not count.
     Lost(Silence),
     /// Its report counts.
     Live,
+}
+
+impl Contact {
+    /// Returns whether the cluster of `target` reports at the time `now`.
+    pub fn of(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Self {
+        match cache.reports.get(&target.meta.name) {
+            Some(report) => standing(report, target, now).map_or_else(Self::Lost, |_| Self::Live),
+            None if target.had_reported => Self::Lost(Silence::UsedToReport),
+            None => Self::None,
+        }
+    }
+
+    /// Returns whether the cluster [has stopped](Silence::has_stopped) to report.
+    pub fn has_stopped(self) -> bool {
+        matches!(self, Self::Lost(silence) if silence.has_stopped())
+    }
 }
 
 /// The number in `status.targets` of a Release to which a Target adds.

@@ -18,7 +18,7 @@ pub const WARM_UP: Duration = Duration::from_mins(2);
 /// cost of a rollout linear.
 pub fn debounce(cache: &Cache, release: &ObjectName) -> Duration {
     let is_staged = cache.releases.get(release).is_some_and(|release| release.rollout.is_some());
-    if cache.reports.is_empty() && cache.forbidden_reports.is_empty() && !is_staged {
+    if !cache.expects_reports() && cache.forbidden_reports.is_empty() && !is_staged {
         return Duration::ZERO;
     }
     let bindings = cache.release_bindings.count(&IndexKey::Release(release.clone()));

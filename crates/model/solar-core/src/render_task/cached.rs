@@ -28,6 +28,8 @@ pub const RENDER_TASK: ActorKind = ActorKind("RenderTask");
 pub struct BootstrapFacts {
     /// The records of removals, the oldest first.
     pub removed: Arc<[RemovedRelease]>,
+    /// What the chart records about its writer and its cluster.
+    pub record: Arc<api::ChartRecord>,
     /// Whether its owner has created it. A restored task belongs to a Target object that has not.
     pub is_original: bool,
     /// Whether its userdata has the values that its entries take. Otherwise the chart cannot be rendered.
@@ -123,6 +125,7 @@ impl From<&api::RenderTask> for CachedRenderTask {
             let creator = annotation(&task.metadata, api::names::CREATED_BY_ANNOTATION);
             Box::new(BootstrapFacts {
                 removed: input.removed.iter().map(RemovedRelease::from).collect(),
+                record: Arc::new(input.record.clone()),
                 is_original: controller.as_ref().is_some_and(|owner| creator.as_ref() == Some(&owner.uid)),
                 has_values: entry::take_values(&mut installs, &input.userdata),
             })

@@ -11,10 +11,11 @@ use super::pick::installed;
 use super::revision;
 use super::stages::Stages;
 use super::tally::listed;
+use crate::delivery::Contact;
 use crate::naming::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::store::cache::Cache;
-use crate::target_report::{Silence, standing};
+use crate::target_report::Silence;
 use crate::targets::CachedTarget;
 
 /// Records when the open revision has opened, and the first one since the stable one. Only a rollout with `maxOffline` stores that.
@@ -71,10 +72,9 @@ impl Opening {
 
     /// Returns whether `target` is offline. A new report ends that, and the Target then waits for a batch like any other.
     pub fn is_offline(&self, cache: &Cache, release: &CachedRelease, target: &CachedTarget) -> bool {
-        let Some(report) = cache.reports.get(&target.meta.name) else { return false };
-        let was_silent = |time| match standing(report, target, time) {
-            Err(Silence::Since(_)) => true,
-            Err(Silence::NeverReported) => target.created <= self.second,
+        let was_silent = |time| match Contact::of(cache, target, time) {
+            Contact::Lost(Silence::Since(_)) => true,
+            Contact::Lost(Silence::NeverReported | Silence::UsedToReport) => target.created <= self.second,
             _ => false,
         };
         Timestamp::from_second(self.second).is_ok_and(was_silent)

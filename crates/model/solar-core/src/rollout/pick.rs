@@ -14,13 +14,13 @@ use super::stages::{Stage, Stages};
 use super::stored::{has_rollout, last_request, stored_state};
 use super::window::Window;
 use crate::charts::layout;
+use crate::delivery::Contact;
 use crate::naming::object::{Meta, ObjectName};
 use crate::release::{CachedRelease, RELEASE};
 use crate::render_task::InstalledRelease;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, add};
-use crate::target_report::{Silence, standing};
 use crate::targets::{CachedTarget, TARGET, newest_bootstrap};
 
 /// The rollout of a Release.
@@ -142,9 +142,7 @@ impl CachedRollout {
         now: Timestamp,
     ) -> Option<ObjectName> {
         if let Some(window) = self.missed_window(cache, target, has) {
-            let report = cache.reports.get(&target.meta.name);
-            let is_silent =
-                report.is_some_and(|it| matches!(standing(it, target, now), Err(Silence::Since(_))));
+            let is_silent = Contact::of(cache, target, now).has_stopped();
             if is_silent || window.opens(now).is_some() {
                 return has.cloned();
             }

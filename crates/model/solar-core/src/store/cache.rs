@@ -174,7 +174,12 @@ impl Cache {
 
     /// Returns whether any Release may count its Targets: it does so if one of them reports, or if it has stages.
     pub(crate) fn counts_targets(&self) -> bool {
-        !self.reports.is_empty() || !self.revisions.is_empty()
+        self.expects_reports() || !self.revisions.is_empty()
+    }
+
+    /// Returns whether any cluster reports, or used to.
+    pub(crate) fn expects_reports(&self) -> bool {
+        !self.reports.is_empty() || self.targets.count(&IndexKey::HadReported) > 0
     }
 
     /// Returns whether any object has the label of a restore.

@@ -304,7 +304,7 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, restores, with_workloads, with_objects }
+    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, restores, with_workloads, with_objects, writer, agent_key, had_reported }
     api::HeldRelease { release, reason, message, identity, until }
     api::NoticedRestore { namespace, name, time, over }
     api::ReleaseStatus {

@@ -94,6 +94,8 @@ pub enum IndexKey {
     Holds(Box<(HoldReason, ObjectName)>),
     /// Targets on which a removal waits for `confirm-removal`.
     AwaitsConfirmation,
+    /// Targets whose cluster has reported, so that they are silent without a report.
+    HadReported,
     /// RenderTasks of bootstrap charts with a recent record that this Release was uninstalled without a confirmation.
     Uninstalled(ObjectName),
     /// RenderTasks of bootstrap charts with the record of a [withdrawn](Self::withdrawn) version.

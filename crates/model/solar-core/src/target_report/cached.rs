@@ -65,6 +65,10 @@ pub struct Observation {
     pub reporter: Option<Box<str>>,
     /// The version of the agent, escaped. Older agents do not say it.
     pub agent_version: Option<Arc<str>>,
+    /// The public key of the agent, if a chart can carry it.
+    pub agent_key: Option<Box<str>>,
+    /// Why the agent has ignored the login in its chart, escaped.
+    pub ignored_login: Option<Box<str>>,
     /// The [chart path](layout) of the cluster's bootstrap charts, if it is known.
     pub follows: Option<Box<str>>,
     /// The installed bootstrap version.
@@ -269,6 +273,12 @@ impl Observation {
             target_uid: spec.target_uid.as_deref().map(Into::into),
             reporter: spec.reporter.as_deref().map(Into::into),
             agent_version: spec.agent_version.as_deref().map(|version| escape::line(version).into()),
+            agent_key: spec
+                .agent_key
+                .as_deref()
+                .filter(|key| is_from_agent && api::ChartRecord::is_key(key))
+                .map(Into::into),
+            ignored_login: spec.ignored_login.as_deref().map(|why| escape::line(why).into()),
             follows: spec
                 .bootstrap_url
                 .as_deref()
@@ -341,6 +351,8 @@ impl Observation {
             requested_at: _,
             reporter: _,
             agent_version: _,
+            agent_key: _,
+            ignored_login: _,
             without_pods: _,
             trust: _,
             template_version,

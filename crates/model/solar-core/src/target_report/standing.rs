@@ -21,6 +21,9 @@ const MISSED_REPORTS: u32 = 3;
 /// How far a clock may be ahead without a remark.
 const TOLERATED_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
+const USED_TO_REPORT: &str = "The cluster used to report, but the Target has no report: run `solar-controller recover` if this \
+    management cluster is new or restored, or send a new report. If the cluster should no longer report, run \
+    `solar-controller agent-account --revoke` for its Target";
 const OTHER_TARGET: &str = "The cluster in the report pulls the bootstrap charts of another Target, so the report does \
     not count: check the context of the reporter, or apply the output of `solar-controller bootstrap` there";
 const SEVERAL_CLUSTERS: &str = "Two clusters report for this Target, so no report counts: stop the agent of the clone, or \
@@ -40,6 +43,8 @@ pub enum Silence {
     Forbidden,
     /// The report is empty.
     NeverReported,
+    /// The report is missing or empty, although the cluster has reported before, maybe to another management cluster.
+    UsedToReport,
     /// The report is about an earlier Target.
     EarlierTarget,
     /// The report is about the cluster of another Target.
@@ -52,11 +57,19 @@ pub enum Silence {
     Since(Timestamp),
 }
 
+impl Silence {
+    /// Returns whether the cluster has stopped to report. Otherwise it has never begun, or its reports do not count.
+    pub fn has_stopped(self) -> bool {
+        matches!(self, Self::Since(_) | Self::UsedToReport)
+    }
+}
+
 impl fmt::Display for Silence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Forbidden => f.write_str("The controller may not list TargetReports: correct its role"),
             Self::NeverReported => f.write_str("The cluster has not reported yet: start its agent"),
+            Self::UsedToReport => f.write_str(USED_TO_REPORT),
             Self::EarlierTarget => {
                 f.write_str("The last report is about an earlier Target with this name: send a new report. If the report is new, correct the clock of the cluster, which is behind")
             }
@@ -79,7 +92,8 @@ impl CachedReport {
 
     /// Returns the last observation of the cluster of `target`, however old it is.
     pub fn of_target(&self, target: &CachedTarget) -> Result<&Observation, Silence> {
-        let observation = self.observation.as_ref().ok_or(Silence::NeverReported)?;
+        let empty = if target.had_reported { Silence::UsedToReport } else { Silence::NeverReported };
+        let observation = self.observation.as_ref().ok_or(empty)?;
         let is_own = match &observation.target_uid {
             Some(uid) => *uid == target.meta.uid,
             // A disconnected cluster does not know the uid.

@@ -26,7 +26,16 @@ impl Triggers for CachedReport {
             let reported = new.and_then(|it| Some(it.observation.as_ref()?.version));
             cache.targets.get(name).is_some_and(|it| reported < Some(it.status.get().bootstrap_version))
         };
-        if !is_heartbeat || is_behind() {
+        // A new key changes nothing else in a report. After a revocation, even a repeated report is news.
+        let is_unrecorded = || {
+            let report = new.and_then(|it| it.observation.as_ref());
+            cache.targets.get(name).zip(report).is_some_and(|(target, report)| {
+                let (status, key) = (target.status.get(), report.agent_key.as_deref());
+                target.revoked_at.is_some() && !status.had_reported
+                    || key.is_some() && key != status.agent_key.as_deref()
+            })
+        };
+        if !is_heartbeat || is_behind() || is_unrecorded() {
             add(to, TARGET, name);
         }
         wake_for_report(cache, name, to);

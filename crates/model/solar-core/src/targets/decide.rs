@@ -119,6 +119,7 @@ fn next_status(
         status::of(view, owned, past, registry, examined.parts(), bootstrap_chart)
     };
     status.restores.clone_from(restores);
+    bootstrap::record::show(view, past, &mut status);
     removing::set(view, past, next, &mut status);
     signing::set_certificates(past, registry, &mut status);
     status.report_request_time =

@@ -39,7 +39,7 @@ mod wanted;
 
 pub use base::acceptance::{Acceptance, SentAcceptances};
 pub use base::begun::Begun;
-pub use base::cached::{CachedTarget, TARGET};
+pub use base::cached::{CachedTarget, TARGET, writer_id};
 pub use base::confirm::{
     KnownBindings, StillBound, has_dependents, still_bound, to_missing_target, unwatched_bindings,
     unwatched_registry_binding,

@@ -178,5 +178,6 @@ fn installation(target: &CachedTarget, charts: &[ReleaseChart]) -> Installation 
         chart: target.bootstrap_name().into(),
         releases: charts.iter().map(entry).collect(),
         removed: Arc::default(),
+        record: Arc::default(),
     }
 }

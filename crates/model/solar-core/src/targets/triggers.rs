@@ -47,11 +47,14 @@ impl Triggers for CachedTarget {
             || old.map(|t| t.has_wrong_confirmation) != new.map(|t| t.has_wrong_confirmation)
             || old.map(|t| &t.confirmations) != new.map(|t| &t.confirmations)
             || old.map(|t| &t.suspend_reason) != new.map(|t| &t.suspend_reason)
+            || old.map(|t| (&t.renewal, &t.login, t.revoked_at))
+                != new.map(|t| (&t.renewal, &t.login, t.revoked_at))
             || old.map(annotated) != new.map(annotated)
         {
             add(to, TARGET, &name);
         }
         wake_for_holds(cache, old, new, to);
+        wake_for_silence(cache, old, new, to);
         wake_rollouts_of(cache, &name, to);
         if old.is_some_and(|it| it.suspended) != new.is_some_and(|it| it.suspended)
             || old.zip(new).is_some_and(|(old, new)| old.labels != new.labels)
@@ -103,6 +106,25 @@ impl Triggers for CachedTarget {
                 add(to, PROFILE_BINDINGS, &name);
                 waiting_profile(profile, to);
             }
+        }
+    }
+}
+
+/// Adds a Target without a report and its Releases, if it begins or ceases to expect one. They all go by the stored status.
+fn wake_for_silence(
+    cache: &Cache,
+    old: Option<&CachedTarget>,
+    new: Option<&CachedTarget>,
+    to: &mut Affected,
+) {
+    let Some(new) = new.filter(|new| new.had_reported != old.is_some_and(|old| old.had_reported)) else {
+        return;
+    };
+    let name = &new.meta.name;
+    if cache.reports.get(name).is_none_or(|report| report.observation.is_none()) {
+        add(to, TARGET, name);
+        for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {
+            add(to, RELEASE, &binding.release);
         }
     }
 }

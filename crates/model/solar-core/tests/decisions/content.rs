@@ -128,7 +128,13 @@ fn a_bootstrap_input_is_hashed_by_release_and_userdata() {
         ..Default::default()
     };
     let releases = BTreeMap::from([("web".to_owned(), release)]);
-    let hash = content::bootstrap_input("bootstrap-berlin", &releases, &[], PayloadHash::of_object(None));
+    let hash = content::bootstrap_input(
+        "bootstrap-berlin",
+        &releases,
+        &[],
+        &api::ChartRecord::default(),
+        PayloadHash::of_object(None),
+    );
     assert_eq!(hash.to_hex(), "5db29270767a04d8596504b9381c2cd9c9ce3da080684a81642d6664543be245");
     let mut task = support::bootstrap_task_spec();
     task.bootstrap.as_mut().unwrap().input.releases = releases;

@@ -90,6 +90,7 @@ fn a_look_up_prefers_the_own_charts_and_then_those_of_the_last_former_name() {
             chart: chart.into(),
             releases: vec![installed(("a a", identity))],
             removed: [].into(),
+            record: api::ChartRecord::default().into(),
         })
     };
     let (first, second) = (record(7, "bootstrap-first", "a/first"), record(3, "bootstrap-first", "a/second"));

@@ -81,7 +81,7 @@ impl Roster {
     ) {
         let (name, at) = (&target.meta.name, stages.of(&target.labels));
         let is_unreached = |it: &Delivery| {
-            matches!(it.contact, Contact::Lost(Silence::Since(_) | Silence::NeverReported))
+            (it.contact.has_stopped() || it.contact == Contact::Lost(Silence::NeverReported))
                 && !(it.seen.is_tried && it.content.as_deref() == self.basis.content.as_deref())
         };
         let is_offline = match self.stages[at].all.get(name) {

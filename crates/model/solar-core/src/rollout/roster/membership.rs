@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::delivery::{Contact, Delivery};
+use crate::delivery::Delivery;
 use crate::naming::object::ObjectName;
 use crate::release_binding::CachedReleaseBinding;
 use crate::rollout::{self, Stage};
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
-use crate::target_report::Silence;
 use crate::targets::CachedTarget;
 
 /// Returns why `target` cannot be given a revision now. A silent cluster would install it whenever it returns.
@@ -18,7 +17,7 @@ pub(super) fn absence(
     delivery: Option<&Delivery>,
     stage: &Stage,
 ) -> Option<&'static str> {
-    let is_silent = delivery.is_some_and(|it| matches!(it.contact, Contact::Lost(Silence::Since(_))));
+    let is_silent = delivery.is_some_and(|it| it.contact.has_stopped());
     let misses_window = is_silent && stage.window_of_clusters().is_some();
     target.suspended.then_some("is suspended").or(misses_window.then_some("is silent"))
 }

@@ -239,7 +239,7 @@ impl Roster {
     /// changed.
     pub fn update(&mut self, cache: &Cache, release: &CachedRelease) {
         let (name, is_hidden) = (&release.meta.name, !cache.forbidden_reports.is_empty());
-        if release.rollout.is_none() && cache.reports.is_empty() && (self.is_empty() || !is_hidden) {
+        if release.rollout.is_none() && !cache.expects_reports() && (self.is_empty() || !is_hidden) {
             *self = Self::default();
             return;
         }
@@ -330,8 +330,9 @@ impl Roster {
         }
         let report = cache.reports.get(&name);
         let had_report = |delivery: &Delivery| delivery.contact != Contact::None;
-        let has_report =
-            report.is_some() || self.basis.is_hidden && delivery.as_ref().is_some_and(had_report);
+        let has_report = report.is_some()
+            || target.had_reported
+            || self.basis.is_hidden && delivery.as_ref().is_some_and(had_report);
         let delivery = delivery.filter(|delivery| had_report(delivery) == has_report);
         let is_member = match &delivery {
             Some(delivery) => !matches!(delivery.state, State::Refused(_)) && !target.meta.terminating,

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api as api;
 
 use super::confirmation::Confirmation;
@@ -23,6 +24,7 @@ pub const TARGET: ActorKind = ActorKind("Target");
 
 /// A Target.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts of the object")]
 pub struct CachedTarget {
     /// Metadata.
     pub meta: Meta,
@@ -62,6 +64,14 @@ pub struct CachedTarget {
     pub reconcile_request: Option<Box<str>>,
     /// Value of the render request annotation.
     pub render_request: Option<Box<str>>,
+    /// Value of the annotation that renews its id as a writer.
+    pub renewal: Option<Box<str>>,
+    /// The encrypted login for its agent, if a chart can carry it.
+    pub login: Option<Box<str>>,
+    /// When the account of its agent was last revoked.
+    pub revoked_at: Option<Timestamp>,
+    /// `status.hadReported`.
+    pub had_reported: bool,
     /// Status as stored.
     pub status: Packed<api::TargetStatus>,
 }
@@ -70,6 +80,11 @@ impl CachedTarget {
     /// Returns whether the Target has userdata. The cache only has their hash.
     pub fn has_userdata(&self) -> bool {
         self.userdata != PayloadHash::of_object(None)
+    }
+
+    /// Returns its id as the writer of bootstrap charts.
+    pub fn writer(&self) -> String {
+        writer_id(&self.meta.uid, self.renewal.as_deref())
     }
 
     /// Returns why the stored status holds `release`, if it does.
@@ -93,6 +108,19 @@ impl CachedTarget {
         let first = self.former_names.first().unwrap_or(&self.meta.name);
         layout::chart_name(&layout::bootstrap_repository(first)).to_owned()
     }
+}
+
+/// Returns the id of the Target with this `uid` as a writer. `renewal` is the value of [`api::names::WRITER_ANNOTATION`].
+///
+/// The uid is always part of it, because a backup or a manifest may copy the annotation to another object.
+pub fn writer_id(uid: &str, renewal: Option<&str>) -> String {
+    renewal.map_or_else(|| uid.to_owned(), |renewal| format!("{uid}.{}", hash8(renewal)))
+}
+
+/// Returns the time of the last revocation in whole seconds, as a chart stores it. Other text counts as the Target's creation.
+fn revocation(metadata: &ObjectMeta) -> Option<Timestamp> {
+    let time = annotation(metadata, api::names::REVOKED_ANNOTATION)?.trim().parse();
+    Timestamp::from_second(time.map_or_else(|_| creation_time(metadata), Timestamp::as_second).max(0)).ok()
 }
 
 /// Returns the annotation's value that confirms a bootstrap version of the Target with this uid. Its suffix keeps a typo, or
@@ -153,6 +181,11 @@ impl From<&api::Target> for CachedTarget {
             }),
             reconcile_request: annotation(&target.metadata, api::names::RECONCILE_ANNOTATION),
             render_request: annotation(&target.metadata, api::names::RENDER_REQUEST_ANNOTATION),
+            renewal: annotation(&target.metadata, api::names::WRITER_ANNOTATION),
+            login: annotation(&target.metadata, api::names::LOGIN_ANNOTATION)
+                .filter(|it| api::ChartRecord::is_login(it)),
+            revoked_at: revocation(&target.metadata),
+            had_reported: target.status.as_ref().is_some_and(|status| status.had_reported),
             status: target.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }
@@ -177,6 +210,7 @@ impl CachedObject for CachedTarget {
         let here = IndexKey::Namespace(self.meta.name.namespace.clone());
         let mut keys = vec![IndexKey::Registry(self.registry.clone()), here];
         keys.extend(IndexKey::into_another(&self.meta.name, Some(&self.registry)));
+        keys.extend(self.had_reported.then_some(IndexKey::HadReported));
         keys.extend(self.former_names.iter().cloned().map(IndexKey::Target));
         let holds = self.holds.iter().filter(|_| !self.meta.terminating);
         keys.extend(holds.clone().map(|(release, reason)| IndexKey::holds(*reason, release)));

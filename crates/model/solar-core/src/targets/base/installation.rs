@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use solar_api::conditions::render_task as reason;
-use solar_api::{JsonObject, RenderTaskType};
+use solar_api::{ChartRecord, JsonObject, RenderTaskType};
 
 use crate::charts::layout;
 use crate::naming::identity::Workload;
@@ -26,6 +26,8 @@ pub struct Installation {
     pub releases: Vec<InstalledRelease>,
     /// The records of removals in that chart.
     pub removed: Arc<[RemovedRelease]>,
+    /// What that chart records about its writer and its cluster.
+    pub record: Arc<ChartRecord>,
 }
 
 impl Installation {
@@ -50,7 +52,8 @@ impl Installation {
         let (version, conditions) = (version_of(task)?, task.status.get().conditions);
         let facts = task.bootstrap.as_ref()?;
         let (releases, removed) = (task.installs.to_vec(), facts.removed.clone());
-        let installation = Self { version, chart: task.bootstrap_name().into(), releases, removed };
+        let (chart, record) = (task.bootstrap_name().into(), facts.record.clone());
+        let installation = Self { version, chart, releases, removed, record };
         let is_pushed = condition::is_true(&conditions, reason::JOB_SUCCEEDED);
         (is_pushed || installation.is_complete() && facts.has_values).then_some((installation, is_pushed))
     }
@@ -82,8 +85,12 @@ impl Installation {
     }
 
     /// Returns the installation for a Target that replaces the one with this installation. Its versions begin again.
+    ///
+    /// It inherits no key, because its cluster may be a clone, and the original must not be able to open its logins.
     pub fn for_successor(mut self) -> Self {
         self.version = 0;
+        self.record =
+            Arc::new(ChartRecord { had_reported: self.record.had_reported, ..ChartRecord::default() });
         for record in Arc::make_mut(&mut self.removed) {
             record.after_version = 0;
         }

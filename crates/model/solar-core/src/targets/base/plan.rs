@@ -364,6 +364,8 @@ pub struct NewBootstrapTask {
     pub removed: Vec<api::RemovalRecord>,
     /// The unique names of the Releases that are held without an entry.
     pub held: Vec<String>,
+    /// What the chart records about its writer and its cluster.
+    pub record: Arc<api::ChartRecord>,
     /// What the cluster may run once the task exists.
     pub installation: Installation,
     /// The Releases that the last chart has, and that this one drops without a confirmation.

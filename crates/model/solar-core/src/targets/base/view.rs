@@ -30,9 +30,9 @@ impl View<'_> {
             && target_report::is_shown_as_silent(self.target).is_some()
     }
 
-    /// Returns whether the Target has a report, or may have one.
+    /// Returns whether the Target has a report, may have one, or waits for one because its cluster used to report.
     pub(crate) fn has_report(&self) -> bool {
-        self.cache.reports.get(self.name()).is_some() || self.has_hidden_report()
+        self.cache.reports.get(self.name()).is_some() || self.target.had_reported || self.has_hidden_report()
     }
 
     /// Returns the name of the Target.

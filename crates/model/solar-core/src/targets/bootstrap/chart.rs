@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use solar_api as api;
 
+use super::record;
 use crate::charts::payload::Excess;
 use crate::charts::{content, layout};
 use crate::naming::hash::PayloadHash;
@@ -77,6 +78,7 @@ struct Content {
     releases: BTreeMap<String, api::BootstrapRelease>,
     removed: Vec<api::RemovalRecord>,
     held: Vec<String>,
+    record: Arc<api::ChartRecord>,
     dropped: Vec<ObjectName>,
     bindings: KnownBindings,
     /// What the cluster runs so far.
@@ -188,12 +190,14 @@ impl Bootstrap {
 
     fn create(&self) -> Option<TargetStep> {
         let Chart { coordinates, registry, task, content } = &self.state.chart;
-        let Content { releases, removed, held, dropped, bindings, earlier } = self.content.as_ref()?;
+        let Content { releases, removed, held, record, dropped, bindings, earlier } =
+            self.content.as_ref()?;
         let own = Installation {
             version: self.version,
             chart: self.name.as_str().into(),
             releases: releases.iter().map(|(name, release)| InstalledRelease::of(name, release)).collect(),
             removed: removed.iter().map(RemovedRelease::from).collect(),
+            record: record.clone(),
         };
         let order = NewBootstrapTask {
             name: task.clone(),
@@ -203,6 +207,7 @@ impl Bootstrap {
             releases: releases.clone(),
             removed: removed.clone(),
             held: held.clone(),
+            record: record.clone(),
             installation: earlier.iter().cloned().fold(own, Installation::after),
             dropped: dropped.clone(),
             bindings: bindings.clone(),
@@ -258,7 +263,8 @@ fn with_userdata(
 ) -> BootstrapState {
     let NextChart { entries, removed, absent, dropped, .. } = parts.next;
     let name = view.target.bootstrap_name();
-    let input = content::bootstrap_input(&name, entries, removed, userdata);
+    let record = record::of(view, past);
+    let input = content::bootstrap_input(&name, entries, removed, &record, userdata);
     let repository = layout::bootstrap_repository(view.name());
     let unknown = |up_to| BootstrapState::VersionUnknown {
         registry: registry.meta.name.clone(),
@@ -286,6 +292,7 @@ fn with_userdata(
             releases: entries.clone(),
             removed: removed.clone(),
             held: absent.clone(),
+            record: Arc::new(record),
             dropped: dropped.clone(),
             bindings: KnownBindings::of(view.cache, &view.target.meta.name),
             earlier: past.installation().cloned(),

@@ -4,10 +4,12 @@
 //! | --- | --- |
 //! | this one | the facts about each accepted Release |
 //! | `lookups` | the answers to what the rules ask about other objects |
+//! | `record` | what the chart records about its writer and its cluster |
 //! | `chart` | the version and the progress of the chart |
 
 pub(super) mod chart;
 mod lookups;
+pub(super) mod record;
 
 use std::time::Duration;
 

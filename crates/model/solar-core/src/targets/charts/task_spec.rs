@@ -71,6 +71,7 @@ pub fn bootstrap_task(
             userdata,
             removed: order.removed.clone(),
             held: order.held.clone(),
+            record: (*order.record).clone(),
         },
     };
     Ok(api::RenderTaskSpec {

@@ -105,6 +105,12 @@ impl HistoryLookUp {
         }
     }
 
+    /// Returns the version of the newest chart of the Targets with this `name` that tasks describe, also deleted ones; 0 if there is
+    /// none. Nothing is lost if the registry cannot show a chart up to that version.
+    pub fn known_without_registry(cache: &Cache, name: &ObjectName) -> i64 {
+        newest(cache, name, None).map_or(0, |installation| installation.version)
+    }
+
     /// Returns what the tasks of this Target object say that its cluster runs.
     pub fn of_own_tasks(cache: &Cache, target: &CachedTarget) -> Option<Installation> {
         let tasks = cache.render_tasks.by(&IndexKey::Owner(target.meta.name.clone())).map(AsRef::as_ref);

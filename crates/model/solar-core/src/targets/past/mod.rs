@@ -18,6 +18,7 @@ pub(super) mod restores;
 
 use std::sync::Arc;
 
+use solar_api::ChartRecord;
 use solar_api::conditions::render_task::JOB_SUCCEEDED;
 
 use self::provenance::Provenance;
@@ -125,6 +126,11 @@ impl Past {
     /// Returns the records of removals in the newest chart.
     pub(crate) fn removed(&self) -> &[RemovedRelease] {
         self.installation.as_ref().map_or(&[], |it| &it.removed)
+    }
+
+    /// Returns what the newest chart records about its writer and its cluster, or `None` if the content of no chart is known.
+    pub(crate) fn record(&self) -> Option<&ChartRecord> {
+        self.installation.as_ref().map(|it| &*it.record)
     }
 
     /// Returns the entries of the last pushed chart, or `None` if its task is gone.

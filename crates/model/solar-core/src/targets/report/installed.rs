@@ -20,7 +20,7 @@ use crate::render_task::InstalledRelease;
 use crate::reporting::condition::{self, Status, Wanted};
 use crate::rollout;
 use crate::store::table::IndexKey;
-use crate::target_report::{Chart, Contents, Silence, Trouble, TroubleKind, last_observation, standing};
+use crate::target_report::{Chart, Contents, Silence, Trouble, TroubleKind, last_observation};
 use crate::targets::base::held::{self, Effect};
 use crate::targets::base::owned::Owned;
 use crate::targets::base::view::View;
@@ -61,11 +61,9 @@ impl<'a> Comparison<'a> {
         bootstrap: &BootstrapState,
     ) -> Self {
         let report = view.cache.reports.get(view.name());
-        let contact = match report.map(|report| standing(report, view.target, view.now)) {
-            Some(Ok(_)) => Contact::Live,
-            Some(Err(silence)) => Contact::Lost(silence),
+        let contact = match report {
             None if view.has_hidden_report() => Contact::Lost(Silence::Forbidden),
-            None => Contact::None,
+            _ => Contact::of(view.cache, view.target, view.now),
         };
         let last = past.pushed_task().map(|task| task.status.get());
         let pushed_at = last.as_ref().and_then(push_time);
@@ -436,8 +434,7 @@ fn pushed<'a>(
 /// Returns whether a Release has a use for the Target's deliveries: for its counts, or for its gates.
 pub(crate) fn is_followed(view: &View<'_>) -> bool {
     let mut bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
-    view.cache.reports.get(view.name()).is_some()
-        || view.has_hidden_report()
+    view.has_report()
         || bindings.any(|it| view.cache.releases.get(&it.release).is_some_and(|it| it.rollout.is_some()))
 }
 

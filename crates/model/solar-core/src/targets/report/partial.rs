@@ -21,7 +21,7 @@ use crate::reporting::condition::{self, Status};
 use crate::rollout::id_in;
 use crate::store::cache::Cache;
 use crate::store::table::{CachedObject as _, IndexKey};
-use crate::target_report::{last_observation, standing};
+use crate::target_report::last_observation;
 use crate::targets::base::cached::CachedTarget;
 use crate::targets::base::held;
 
@@ -30,8 +30,7 @@ use crate::targets::base::held;
 pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
     let (name, status) = (&target.meta.name, target.status.get());
     let report = cache.reports.get(name);
-    let contact = report
-        .map_or(Contact::None, |it| standing(it, target, now).map_or_else(Contact::Lost, |_| Contact::Live));
+    let contact = Contact::of(cache, target, now);
     let is_ready = status.observed_generation >= target.meta.generation
         && condition::is_true(&status.conditions, bootstrap_ready::TYPE);
     let mut tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));

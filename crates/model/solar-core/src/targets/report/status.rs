@@ -126,6 +126,7 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
         && failure(&status.conditions).is_none()
         && stored.chart_url == status.chart_url
         && stored.held == status.held
+        && stored.had_reported == status.had_reported
         && stored.certificates == status.certificates;
     let mut later = steps.iter().skip(at + 1);
     let is_needed = later.any(|step| {

@@ -306,6 +306,7 @@ impl<'a> Scene<'a> {
             chart: if self.is("renamed") { "bootstrap-other" } else { "bootstrap-edge" }.into(),
             releases: self.all("runs").map(Statement::installed).collect(),
             removed: self.all("removed").map(|it| RemovedRelease::from(&it.record())).collect(),
+            record: Arc::default(),
         };
         let known = Known { up_to: 3, installation: Some(Arc::new(installation)), is_own: !self.is("found") };
         let mut memory = TargetMemory {
