@@ -14,10 +14,13 @@ use crate::record::Annotations;
 use crate::source::Source;
 use crate::{check, values_json, values_template};
 
-const TEMPLATES: [(&str, &str); 5] = [
+const TEMPLATES: [(&str, &str); 8] = [
     ("templates/_failure.tpl", include_str!("../templates/shared/_failure.tpl")),
     ("templates/_fields.tpl", include_str!("../templates/shared/_fields.tpl")),
     ("templates/_name.tpl", include_str!("../templates/shared/_name.tpl")),
+    ("templates/_apply-method.tpl", include_str!("../templates/release/_apply-method.tpl")),
+    ("templates/_namespace.tpl", include_str!("../templates/release/_namespace.tpl")),
+    ("templates/_repetition.tpl", include_str!("../templates/release/_repetition.tpl")),
     ("templates/_workload.tpl", include_str!("../templates/release/_workload.tpl")),
     ("templates/release.yaml", include_str!("../templates/release/release.yaml")),
 ];
