@@ -349,3 +349,21 @@ fn a_pipeline_stops_for_a_deleted_namespace_and_an_unserved_chart_but_not_for_a_
         repository.git(&["checkout", "--quiet", "."]);
     }
 }
+
+#[test]
+fn another_address_of_the_charts_is_a_danger_but_another_name_of_their_registry_is_not() {
+    let Some(repository) = fleet() else { return };
+    repository.write("app/map.yaml", config_map("settings", "a: b"));
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    repository.replace("fleet/registry.yaml", "registry.example", "new.example");
+    plan(&repository, "--render --fail-on danger")
+        .is(1, &["DANGER", "oci://registry.example/", "--allow-move"]);
+    assert_eq!(plan(&repository, "-o json").json()["dangers"].as_array().map(Vec::len), Some(1));
+
+    repository.replace("fleet/registry.yaml", "new.example", "registry.example");
+    for file in ["registry", "targets/canary", "targets/a", "targets/b"] {
+        repository.replace(&format!("fleet/{file}.yaml"), "\"charts\"", "\"renamed\"");
+    }
+    plan(&repository, "--render --fail-on danger").is(0, &[]).lacks("DANGER");
+}

@@ -137,6 +137,37 @@ fn rollout_commands_never_conflict_and_a_pause_and_a_withdrawal_survive() {
 }
 
 #[test]
+fn a_new_address_of_the_charts_needs_a_flag_and_each_view_names_the_cluster_that_misses_it() {
+    for team in Team::on_both("move") {
+        let _controller = team.controller();
+        let registry = |path: &str| {
+            let host = &team.cluster.registry;
+            let spec = format!("hostname: '{host}{path}', plainHTTP: true, solarSecretRef: {{name: push}}");
+            team.write("Registry", "charts", &spec);
+        };
+        registry("");
+        team.install("");
+        let old = format!("oci://{}/{}/bootstrap-edge", team.cluster.registry, team.namespace);
+        team.cluster.patch(&team.path("TargetReport", "edge"), &json!({ "spec": { "bootstrapURL": old } }));
+
+        registry("/moved");
+        team.run("plan -R -f fleet").gives(1, &["DANGER", &old, "--allow-move"]);
+        team.merge().is_refused(&[&old, "--allow-move"]);
+        team.apply("--allow-move").writes(&["charts"]);
+        team.cluster.until("the charts have moved", None, || {
+            team.get("Target", "edge")["status"]["chartURL"].as_str().is_some_and(|it| it.contains("/moved/"))
+        });
+        let cause = &format!("pulls from {old}");
+        team.run("wait --timeout 5s").gives(3, &[cause]);
+        team.run("status --check").gives(1, &[cause, "connect"]);
+        team.run("doctor").gives(1, &[cause]);
+
+        registry("");
+        team.merge().writes(&["charts"]);
+    }
+}
+
+#[test]
 fn wait_follows_commits_with_an_account_that_only_reads() {
     for team in Team::on_both("wait") {
         let _controller = team.controller();
@@ -233,6 +264,9 @@ fn a_freeze_is_green_holds_changes_and_its_thaw_keeps_the_pause_of_a_command() {
     team.merge().writes(&["web"]);
     team.rollout();
     team.run("wait --timeout 5s").gives(3, &["Paused"]).omits("skip");
+    edit("web", "values: {a: 1}, rollout: null");
+    team.merge().is_refused(&["its rollout is paused, and without spec.rollout"]);
+    edit("web", "values: {a: 1}");
     team.run("rollout pause during").gives(0, &[]);
 
     team.remove("defaults");

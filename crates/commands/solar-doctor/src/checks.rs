@@ -11,8 +11,8 @@ use solar_core::charts::content::TEMPLATE_VERSION;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::counted;
 use solar_core::store::cache::Cache;
-use solar_core::target_report::Observation;
 use solar_core::target_report::trust::Trust;
+use solar_core::target_report::{Observation, address};
 use solar_explain::advice::{self, Advice};
 use solar_explain::escape::word;
 use solar_explain::fleet::NOT_RECONCILED;
@@ -21,8 +21,8 @@ use solar_explain::{Gap, NO_FLUX, Snapshot};
 
 use super::alerts::{self, Monitoring};
 use crate::objects::{self, DoctorFinding, Scope, about, manual, remedy};
-use crate::offline;
 use crate::pulls::cannot_pull;
+use crate::{offline, suspensions};
 
 const MIB: u64 = 1 << 20;
 const ALL: Scope<'static> = &|_, _| true;
@@ -35,6 +35,8 @@ pub struct Facts {
     pub(crate) without_defaults: Vec<ObjectName>,
     /// The namespaces with Releases from `apply`.
     pub(crate) applied_namespaces: BTreeSet<String>,
+    /// The suspended Targets whose manifests do not say so.
+    pub(crate) suspended_outside_git: Vec<ObjectName>,
     pub(crate) controllers: Result<Vec<Controller>, String>,
     /// Whether the user may read CRDs. Otherwise the snapshot says nothing about them.
     pub(crate) reads_crds: Result<(), String>,
@@ -84,6 +86,10 @@ pub enum Check {
     Providers,
     /// The Targets are in git if the Releases are
     Targets,
+    /// Each suspension is in git
+    Suspensions,
+    /// The chart of each cluster with an agent has a key, which `recover` needs
+    Keys,
 }
 
 /// The result of one check.
@@ -118,6 +124,10 @@ impl Check {
             Self::Alerts => facts.monitoring.as_ref().map_err(Clone::clone).and_then(alerts::check),
             Self::Providers => providers(facts),
             Self::Targets => targets(facts),
+            Self::Suspensions => {
+                facts.need_targets(&[]).map(|()| suspensions::finding(&facts.suspended_outside_git))
+            }
+            Self::Keys => keys(facts),
         };
         match found {
             Ok(None) => CheckStatus::Passed,
@@ -152,6 +162,8 @@ pub fn sentences(
         | Check::Reports
         | Check::Pulls
         | Check::Targets
+        | Check::Suspensions
+        | Check::Keys
         | Check::Alerts => None,
     };
     let sentence = |it: DoctorFinding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
@@ -317,6 +329,22 @@ fn agents(facts: &Facts) -> Found {
     ))
 }
 
+fn keys(facts: &Facts) -> Found {
+    let cache = &facts.snapshot.cache;
+    let targets = facts.reporting(Observation::is_from_agent)?.into_iter().filter(|name| {
+        let recorded = cache.targets.get(name).and_then(|it| it.status.get().agent_key);
+        let reported = cache.reports.get(name).and_then(|it| it.observation.as_ref()?.agent_key.as_deref());
+        recorded.is_none() || reported.is_some_and(|it| Some(it) != recorded.as_deref())
+    });
+    let message = "whose chart lacks the agent's key, so `recover` cannot send the cluster a new login";
+    Ok(about(targets, "Target", message, |_| {
+        manual(
+            "Upgrade the agent, and resume a suspended Target. An agent that runs elsewhere has no key: pass --skip keys.",
+            "tokens#a-new-login-without-a-visit",
+        )
+    }))
+}
+
 fn reports(facts: &Facts) -> Found {
     let (snapshot, cache) = (&facts.snapshot, &facts.snapshot.cache);
     facts.need(&["Target", "TargetReport"])?;
@@ -344,6 +372,12 @@ fn reports(facts: &Facts) -> Found {
 fn pulls(facts: &Facts) -> Found {
     let cache = &facts.snapshot.cache;
     let failing = facts.reporting(|it| it.bootstrap.state == ChartState::FetchFailed)?;
+    let stranded = cache.targets.iter().filter_map(|it| Some((&it.meta.name, address::stranded(cache, it)?)));
+    let (stranded, causes): (Vec<_>, Vec<_>) = stranded.unzip();
+    if let Some(cause) = causes.first() {
+        let message = format!("where no change arrives, because of the address. {cause}");
+        return Ok(about(stranded, "Target", &message, advice::other_address));
+    }
     let targets = failing.into_iter().filter(|name| {
         let has_chart = cache.targets.get(name).is_some_and(|it| it.status.get().chart_url.is_some());
         let report = cache.reports.get(name).and_then(|it| it.observation.as_ref());

@@ -13,6 +13,7 @@ mod defaults;
 mod displaced;
 mod folders;
 mod manifests;
+mod moves;
 mod offline;
 mod own;
 mod print;
@@ -115,6 +116,7 @@ pub async fn against_cluster(
     report.warnings.extend(after.open_rollouts(&before, manifests));
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
+    report.dangers.extend(moves::danger(world.cache(), &before, &after));
     rollouts::describe(world.cache(), &before, &after, &mut report);
     defaults::describe(&before, &after, &mut report);
     report.doubts.extend(manifests.iter().filter_map(|manifest| world.doubt(manifest)));

@@ -22,6 +22,8 @@ pub(super) struct Report {
     /// The objects, with `--render`.
     pub review: Option<Review>,
     pub warnings: Vec<String>,
+    /// The dangers that concern no rendered object.
+    pub dangers: Vec<String>,
     /// What `doctor` would say about the changed objects, and which Targets go first. It affects no exit code.
     pub notes: Vec<String>,
     /// Why workloads may change in a way that the plan does not show.
@@ -61,7 +63,8 @@ impl Report {
             self.doubts.extend(review.doubts().iter().map(|it| escape::line(it)));
             self.groups = beside_objects(std::mem::take(&mut self.groups), review);
         }
-        let has_changes = !(self.groups.is_empty() && self.doubts.is_empty());
+        dangers.extend(self.dangers.iter().cloned());
+        let has_changes = !(self.groups.is_empty() && self.doubts.is_empty() && self.dangers.is_empty());
         let is_found = |finding: &&FailOn| match finding {
             FailOn::Change => has_changes,
             FailOn::Uninstall | FailOn::Hold | FailOn::Bypass => {
@@ -69,7 +72,9 @@ impl Report {
                     || self.groups.keys().any(|it| finding_of(it) == Some(**finding))
             }
             FailOn::Doubt => !self.doubts.is_empty(),
-            FailOn::Danger => self.review.as_ref().is_some_and(Review::may_be_dangerous),
+            FailOn::Danger => {
+                !self.dangers.is_empty() || self.review.as_ref().is_some_and(Review::may_be_dangerous)
+            }
             FailOn::Canary => self.review.as_ref().is_some_and(Review::may_have_idle_canary),
             FailOn::Error => false,
         };
@@ -89,6 +94,7 @@ impl Report {
 
     fn summary(&self) -> String {
         match (self.groups.is_empty(), self.doubts.is_empty()) {
+            (true, true) if !self.dangers.is_empty() => "No workload would change now.".to_owned(),
             (true, true) => "No workload would change.".to_owned(),
             (true, false) => "Workloads may change: see the warnings.".to_owned(),
             (false, _) => print::summary(&self.groups),
@@ -113,6 +119,9 @@ impl Report {
         let mut fields = print::json(&self.groups, &self.doubts);
         if let Some(review) = &self.review {
             (fields["rendered"], fields["errors"]) = (json!(review.groups), json!(plan.errors));
+        }
+        if !self.dangers.is_empty() {
+            fields["dangers"] = json!(self.dangers);
         }
         if self.review.is_some() || request.is_offline() {
             fields["warnings"] = json!(plan.warnings);

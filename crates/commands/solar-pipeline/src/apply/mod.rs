@@ -9,6 +9,7 @@ mod guard;
 mod history;
 mod ledger;
 mod manifest;
+mod moves;
 mod origin;
 mod pruning;
 mod step;
@@ -70,6 +71,9 @@ pub struct Flags {
     /// Prune although the files have no object
     #[arg(long, requires = "prune")]
     pub allow_empty: bool,
+    /// Change the address of the charts of connected clusters, each of which then needs `connect`
+    #[arg(long)]
+    pub allow_move: bool,
     /// Whether the set's namespace only comes from the context.
     #[arg(skip)]
     pub is_namespace_implied: bool,

@@ -73,6 +73,14 @@ impl<'a> Work<'a> {
         let failures =
             writes.chain(prunes).filter_map(|it| std::future::ready(it.err())).take(super::MAX_ERRORS + 1);
         errors.extend(failures.collect::<Vec<_>>().await);
+        if errors.is_empty() && !job.flags.allow_move {
+            let edits = work.items.iter().map(|it| Edit {
+                key: &it.manifest.key,
+                before: it.stored,
+                after: it.step.after.as_ref(),
+            });
+            errors.extend(super::moves::refusal(job.client, &edits.collect::<Vec<_>>()).await);
+        }
         if errors.is_empty() { Ok(work) } else { Err(errors) }
     }
 

@@ -116,9 +116,14 @@ pub(super) fn of(view: &View<'_>, rules: &[Rule<'_>], target: &CachedTarget) -> 
     let mut releases: BTreeSet<_> = rules.iter().filter_map(|it| it.release()).collect();
     releases.extend(site.deliveries.keys().chain(target.holds.iter().map(|it| &it.0)).cloned());
     releases.extend(profile::over(cache, &name.namespace).map(|it| it.release.clone()));
+    let stranded = solar_core::target_report::address::stranded(cache, target);
     let mark = |release: ObjectName| {
         let ways = rules.iter().flat_map(|it| it.ways(cache, &release, Some(target))).copied().collect();
-        site.mark(&release, &ways).map(|it| (release, it))
+        let mut mark = site.mark(&release, &ways)?;
+        if let Some(cause) = stranded.as_ref().filter(|_| mark.standing == WorkloadProgress::Pending) {
+            mark.why = cause.as_str().into();
+        }
+        Some((release, mark))
     };
     releases.into_iter().filter_map(mark).collect()
 }

@@ -71,6 +71,7 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     report.notes = world.doctors_findings(&edits.changed.iter().collect::<Vec<_>>());
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
+    report.dangers.extend(super::moves::danger(world.cache(), &before, &after));
     super::rollouts::describe(world.cache(), &before, &after, &mut report);
     super::defaults::describe(&before, &after, &mut report);
     report.doubts.extend(edits.with_other_chart.iter().filter_map(|it| world.doubt(it)));

@@ -27,6 +27,7 @@ use solar_core::store::cache::Cache;
 use solar_core::store::packed::Packed;
 use solar_core::store::table::IndexKey;
 use solar_core::store::triggers::Triggers as _;
+use solar_core::target_report::address;
 use solar_core::targets::CachedTarget;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
@@ -99,6 +100,8 @@ pub(super) struct Installations {
 
 pub(super) struct TargetOutcome {
     pub target: Arc<CachedTarget>,
+    /// Where its bootstrap charts are pushed, if it has a Registry.
+    pub address: Option<String>,
     /// The Releases that its bindings name.
     pub bound: BTreeSet<ObjectName>,
     /// The revisions in its newest bootstrap chart.
@@ -316,10 +319,12 @@ impl World {
                 .iter()
                 .filter_map(|it| rollout::installed(cache, it, &name)?.revision.clone())
                 .collect();
+            let address = cache.registries.get(&target.registry).map(|it| address::of_charts(it, &name));
             targets.insert(
                 name,
                 TargetOutcome {
                     target,
+                    address,
                     bound,
                     revisions,
                     wanted,

@@ -3,6 +3,7 @@
 //! | file | contains |
 //! | --- | --- |
 //! | `cached`, `triggers` | the cached part of a report, and the actors that a change affects |
+//! | `address` | whether the cluster pulls from where its charts are pushed |
 //! | `health` | what a report shows about Pods, and for which time |
 //! | `message` | the cause within a message of Flux |
 //! | `standing` | whether a report counts: its Target and its age |
@@ -11,6 +12,7 @@
 //! | `unfetched` | the charts to look for when a cluster cannot fetch one |
 //! | `counts` | the number of Targets by their condition `Installed` |
 
+pub mod address;
 mod cached;
 mod counts;
 mod health;
@@ -28,5 +30,5 @@ pub use health::{Contents, Health, Restarts, Trouble, TroubleKind};
 pub use standing::{
     DEFAULT_INTERVAL, Plan, Silence, interval, is_shown_as_silent, last_observation, plan, standing,
 };
-pub use token::{TOKEN_ANNOTATION, Validity};
+pub use token::{TOKEN_ANNOTATION, Validity, agent_account};
 pub use unfetched::{Unfetched, unfetched};

@@ -291,7 +291,7 @@ pub(crate) fn hold(release: &ObjectName, reason: HoldReason, targets: &[ObjectNa
         }
         HoldReason::AwaitingCheck | HoldReason::CheckFailed => rollout(release, reason.as_str()),
         HoldReason::Restored => Advice::new(
-            "Apply the current Release again. Only run the command if the clusters should go back to the backup.",
+            "Apply the current Release, or revert a commit that was stopped. Only run the command if the Release should replace what the clusters run.",
             format!("solar-controller accept-restore {own}"),
             "restore#older-content-after-a-restore",
         ),
@@ -387,6 +387,37 @@ pub(crate) fn on_unseen_target(release: &ObjectName, severity: Severity) -> Advi
 /// For the rollout of `release`, whose condition `RolledOut` has this reason.
 pub fn rollout(release: &ObjectName, reason: &str) -> Advice {
     rollout_of(release, reason, None)
+}
+
+/// Returns the advice for clusters that pull from another address, of which `target` is the first.
+pub fn other_address(target: &ObjectName) -> Advice {
+    Advice::new(
+        "Restore the address, update the mirror, or connect each cluster again. The command takes the Target's name for the context.",
+        format!(
+            "solar-controller connect {} --cluster-context {}",
+            word(&target.to_string()),
+            word(&target.name)
+        ),
+        "registries#move-a-registry",
+    )
+}
+
+/// Returns the advice for the account and the report of a `target` that is gone.
+pub(crate) fn left_behind(target: &ObjectName) -> Advice {
+    Advice::new(
+        "If the cluster is retired, delete what is left. Otherwise create the Target again.",
+        format!("solar-controller agent-account {} --revoke", word(&target.to_string())),
+        "tokens#revoke-a-token",
+    )
+}
+
+/// Returns the advice for agents that ignore the login in their chart.
+pub(crate) fn ignored_login() -> Advice {
+    Advice::new(
+        "Send a new login from the management cluster that is to be in charge. Check --server and --server-ca.",
+        "solar-controller recover",
+        "tokens#a-new-login-without-a-visit",
+    )
 }
 
 /// Like [`rollout`], but an approval names `revision`, so that a copied command cannot approve a later one.

@@ -5,13 +5,17 @@
 //! | `severity` | how much a hold or a state of a Release matters |
 //! | `outages` | workloads that fail, and clusters that are silent |
 //! | `holds` | Releases that Targets hold, or are about to remove |
+//! | `stranded` | clusters that pull from another address |
+//! | `logins` | agents that ignore a login, and what a deleted Target has left |
 //! | `unseen` | the same on Targets that the reader does not see |
 //! | `unselected` | Targets that no selector matches |
 //! | `warnings` | what is valid, but probably not meant |
 
 mod holds;
+mod logins;
 mod outages;
 mod severity;
+mod stranded;
 mod suspensions;
 mod unseen;
 mod unselected;
@@ -190,6 +194,8 @@ pub fn findings(
         found[at].message.extend([format!(". {effect} Release {first}")].into_iter().chain(others));
     }
     found.extend(holds.into_iter().chain(unselected::of(snapshot)).chain(warnings::of(snapshot)));
+    found.extend(stranded::of(snapshot));
+    found.extend(logins::of(snapshot));
     found.extend(unseen::of(snapshot, &found));
     found.extend(suspensions::of(&snapshot.cache));
     for finding in &mut found {

@@ -1,0 +1,88 @@
+//! Refuses a run that would push charts to where their clusters do not look.
+
+use std::collections::BTreeMap;
+
+use kube::Client;
+use serde_json::Value;
+use solar_core::naming::object::ObjectName;
+use solar_core::registry::CachedRegistry;
+use solar_core::reporting::wording::counted;
+use solar_core::store::table::IndexKey;
+use solar_core::target_report::address;
+use solar_core::targets::CachedTarget;
+use solar_explain::{Object, Query, Snapshot};
+use solar_fleet::Source;
+
+use crate::effect::Edit;
+
+/// The fields that decide the address of a Target's charts.
+const FIELDS: [(&str, &str); 3] =
+    [("Registry", "hostname"), ("Registry", "layout"), ("Target", "renderRegistryRef")];
+
+fn may_move(Edit { key, before, after }: &Edit<'_>) -> bool {
+    let differs =
+        |field| before.zip(*after).is_some_and(|(old, new)| old["spec"][field] != new["spec"][field]);
+    FIELDS.into_iter().any(|(kind, field)| key.own_kind() == Some(kind) && differs(field))
+}
+
+/// Returns the objects of one `kind` as the run leaves them.
+fn written<Api: serde::de::DeserializeOwned, Cached: for<'a> From<&'a Api>>(
+    edits: &[Edit<'_>],
+    kind: &str,
+) -> BTreeMap<ObjectName, Cached> {
+    let parse = |object: &Value| serde_json::from_value(object.clone()).ok().map(|it| Cached::from(&it));
+    let edits = edits.iter().filter(|it| it.key.own_kind() == Some(kind));
+    edits.filter_map(|it| Some((it.key.object_name(), parse(it.after?)?))).collect()
+}
+
+/// Asks for the Targets that the `edits` may move: in their own namespaces, and in those that these grant access.
+fn ask(snapshot: &Snapshot, edits: &[Edit<'_>]) {
+    for name in edits.iter().filter(|it| may_move(it)).map(|it| it.key.object_name()) {
+        snapshot.ask(Query::all("ReferenceGrant", Some(name.namespace.clone())));
+        let teams = snapshot.cache.grants.keys().filter_map(|key| match key {
+            IndexKey::From(namespace) => Some(namespace),
+            _ => None,
+        });
+        for namespace in teams.chain([&name.namespace]) {
+            for kind in ["Target", "TargetReport"] {
+                snapshot.ask(Query::all(kind, Some(namespace.clone())));
+            }
+        }
+    }
+}
+
+/// Returns an error if the `edits` cut clusters off. Targets that the account may not read are not seen.
+pub(super) async fn refusal(client: &Client, edits: &[Edit<'_>]) -> Option<String> {
+    if !edits.iter().any(may_move) {
+        return None;
+    }
+    let registries = written::<solar_api::Registry, CachedRegistry>(edits, "Registry");
+    let targets = written::<solar_api::Target, CachedTarget>(edits, "Target");
+    let find = |snapshot: &Snapshot| {
+        ask(snapshot, edits);
+        let cache = &snapshot.cache;
+        let failure = snapshot.answers.iter().find_map(|(query, answer)| {
+            let gap = answer.as_ref().err().filter(|it| !matches!(it, solar_explain::Gap::Forbidden(_)))?;
+            Some(format!("cannot tell which clusters a new address cuts off: {}", gap.describe(query.kind)))
+        });
+        let cut_off = cache.targets.iter().filter_map(|target| {
+            let name = &target.meta.name;
+            let used = targets.get(name).map_or(&target.registry, |it| &it.registry);
+            let is_edited = registries.contains_key(used) || *used != target.registry;
+            snapshot.ask(Query::one(&Object::new("Registry", used)));
+            let registry = registries.get(used).or(cache.registries.get(used).map(AsRef::as_ref));
+            let new = address::of_charts(registry.filter(|_| is_edited)?, name);
+            Some((name, address::is_cut_off_by(cache, target, &new)?, new))
+        });
+        let cut_off: Vec<_> = cut_off.collect();
+        let refusal = cut_off.first().map(|(first, old, new)| {
+            format!(
+                "the charts of {} would move, such as those of {first} from {old} to {new}. Their clusters would get no \
+                 further change. Keep the address, or add --allow-move and then run `connect` for each cluster",
+                counted(cut_off.len(), "Target")
+            )
+        });
+        failure.or(refusal)
+    };
+    Box::pin(Source::new(client.clone(), None).fetch(find)).await
+}
