@@ -65,7 +65,7 @@ pub(super) async fn deliver(
     let (mut target, mut target_log) = (None, ProblemLog::default());
     let reporter = format!("{:016x}", agent.rng("reporter").u64(..));
     let (mut borrowed_name, mut alone) = (None, pin!(handover::until_alone(agent)));
-    let mut health = workloads.subscribe();
+    let (mut health, mut logins) = (workloads.subscribe(), program.login.subscribe());
     let (mut has_gap, mut has_recalled) = (false, false);
     loop {
         let has_target = match &*targets.borrow_and_update() {
@@ -86,7 +86,10 @@ pub(super) async fn deliver(
         let (report, changes_at) = found.filter(|_| has_target).unzip();
         let target_uid = target.as_ref().and_then(|it| it.uid.clone());
         let requested_at = target.as_ref().and_then(|it| it.requested_at).map(Time);
+        let login = logins.borrow_and_update().clone();
         let report = report.map(|it| TargetReportSpec {
+            agent_key: login.key,
+            ignored_login: login.ignored,
             target_uid,
             requested_at,
             reporter: borrowed_name.clone().or_else(|| Some(reporter.clone())),
@@ -144,6 +147,7 @@ pub(super) async fn deliver(
             _ = sources.changed() => {}
             _ = health.changed() => {}
             _ = targets.changed() => {}
+            _ = logins.changed() => {}
             () = &mut alone, if borrowed_name.is_some() => borrowed_name = None,
             () = tokio::time::sleep_until(agent.clock.instant(wake.unwrap_or(now))), if wake.is_some() => {}
         }

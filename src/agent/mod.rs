@@ -9,6 +9,7 @@ pub mod flux;
 mod follow;
 pub(crate) mod handover;
 mod hooks;
+pub(crate) mod login;
 mod repair;
 mod resources;
 mod schedule;
@@ -65,12 +66,17 @@ pub(crate) struct Program {
     pub version: &'static str,
     /// Whether the management cluster has accepted a report of this process.
     pub has_reported: AtomicBool,
+    login: watch::Sender<login::Reported>,
 }
 
 impl Program {
     /// Without a `version` that names the commit, it has that of the crate.
     pub fn new(version: Option<&'static str>) -> Self {
-        Self { version: version.unwrap_or(env!("CARGO_PKG_VERSION")), has_reported: AtomicBool::new(false) }
+        Self {
+            version: version.unwrap_or(env!("CARGO_PKG_VERSION")),
+            has_reported: AtomicBool::new(false),
+            login: watch::Sender::default(),
+        }
     }
 }
 
@@ -104,7 +110,7 @@ impl Agent {
     }
 
     /// Runs forever, as a part of `program`.
-    pub(crate) async fn run_in(&self, program: &Program) {
+    async fn run_in(&self, program: &Program) {
         let (releases, sources, target) = (channel(), channel(), channel());
         let of_flux = |resource| Source {
             connect: &self.cluster,

@@ -1,21 +1,20 @@
 //! The token with which an agent reaches the management cluster, and its renewal.
 
-use std::path::Path;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use jiff::Timestamp;
 use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
-use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
+use k8s_openapi::api::core::v1::ServiceAccount;
 use kube::Client;
 use kube::api::{Api, Patch, PatchParams, PostParams};
-use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::TargetReport;
 use solar_core::naming::object::ObjectName;
 use solar_core::target_report::{TOKEN_ANNOTATION, Validity};
 
+use super::login::stored::Stored;
 use super::{Agent, ProblemLog};
 use crate::adapters::kubernetes::Problem;
 
@@ -41,7 +40,7 @@ pub struct Token {
 }
 
 impl Token {
-    fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let claims = claims(text)?;
         let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();
         let (namespace, account) =
@@ -79,6 +78,13 @@ impl Token {
 fn token_in(kubeconfig: &str) -> Option<String> {
     let kubeconfig: Value = serde_saphyr::from_str(kubeconfig).ok()?;
     kubeconfig["users"][0]["user"]["token"].as_str().map(str::to_owned)
+}
+
+/// Returns the entry for the management cluster in a kubeconfig of `agent-account`.
+pub(crate) fn address_in(kubeconfig: &str) -> Option<kube::config::Cluster> {
+    let kubeconfig: Value = serde_saphyr::from_str(kubeconfig).ok()?;
+    let address = kubeconfig.pointer("/clusters/0/cluster").filter(|it| it["server"].is_string())?;
+    serde_json::from_value(address.clone()).ok()
 }
 
 fn claims(token: &str) -> Option<Value> {
@@ -121,17 +127,15 @@ pub async fn announce(
     Ok(())
 }
 
-/// Renews the token in the kubeconfig `file` whenever it is due, forever. The kubelet copies the Secret to that file.
-pub async fn keep_valid(agent: &Agent, file: &Path) {
+/// Renews the token in the agent's present `kubeconfig` whenever it is due, forever. The kubelet copies the Secret to its file.
+pub(super) async fn keep_valid(agent: &Agent, kubeconfig: impl Fn() -> String) {
     const ANNOUNCE: &str = "note the validity of the token";
     const RENEW: &str = "renew the token";
     let (mut announced, mut announce_log, mut renew_log) =
         (None, ProblemLog::default(), ProblemLog::default());
     loop {
-        if let Some(token) =
-            std::fs::read(file).ok().and_then(|bytes| Token::of_kubeconfig(&pem::text(&bytes)))
-        {
-            // Only the token in the file counts: a new token that never arrives there must not end the warning.
+        if let Some(token) = Token::of_kubeconfig(&kubeconfig()) {
+            // Only the token in use counts: a new token that never arrives in the file must not end the warning.
             if announced != Some(token.validity) || token.validity.is_expiring(agent.clock.wall()) {
                 let noted = async {
                     let client = (agent.management)().await?;
@@ -158,21 +162,15 @@ pub async fn keep_valid(agent: &Agent, file: &Path) {
 
 /// Replaces `old` in the agent's Secret, unless that has another token already.
 async fn renew(agent: &Agent, old: &Token) -> Result<(), String> {
-    let namespace = &agent.flux_namespace;
-    let failed = |error: kube::Error| format!("Secret {namespace}/{NAME}: {}", Problem::from(error));
-    let secrets = Api::<Secret>::namespaced((agent.cluster)().await?, namespace);
-    let stored = secrets.get(NAME).await.map_err(failed)?;
-    let kubeconfig =
-        stored.data.as_ref().and_then(|data| data.get(KUBECONFIG_KEY)).map(|it| pem::text(&it.0));
-    let Some(kubeconfig) = kubeconfig.filter(|it| it.contains(&old.text)) else {
-        return Err(format!("Secret {namespace}/{NAME} has another token than the agent's kubeconfig"));
+    let Some(stored) = Stored::read(agent).await?.filter(|it| it.kubeconfig.contains(&old.text)) else {
+        let namespace = &agent.flux_namespace;
+        return Err(format!(
+            "Secret {namespace}/{NAME} cannot be read, or has another token than the agent's kubeconfig"
+        ));
     };
     let lifetime = old.validity.lifetime().unsigned_abs();
     let new = Token::request(&(agent.management)().await?, &old.account, lifetime).await?;
-    let mut renewed = secret(namespace, &kubeconfig.replace(&old.text, &new.text));
-    renewed["metadata"]["resourceVersion"] = json!(stored.metadata.resource_version);
-    let params = PatchParams::apply(FIELD_MANAGER).force();
-    secrets.patch(NAME, &params, &Patch::Apply(renewed)).await.map_err(failed)?;
+    stored.with_kubeconfig(agent, &stored.kubeconfig.replace(&old.text, &new.text)).await?;
     tracing::info!(expires = %new.validity.expires, "the token is renewed");
     Ok(())
 }

@@ -125,6 +125,11 @@ impl Cluster {
         Ok(found)
     }
 
+    /// Returns the cluster of the current context in the text of a kubeconfig, which is `from` that place.
+    pub(crate) fn of_text(kubeconfig: &str, from: &str) -> Result<Self, ConnectError> {
+        Self::of(Kubeconfig::from_yaml(kubeconfig), Vec::new(), from.to_owned(), None)
+    }
+
     fn of_file(file: &Path, context: Option<&str>) -> Result<Self, ConnectError> {
         let from = format!("--kubeconfig {}", file.display());
         Self::of(Kubeconfig::read_from(PathBuf::from(file)), vec![file.to_owned()], from, context)

@@ -4,6 +4,7 @@
 
 pub mod access;
 pub mod account;
+pub mod login;
 
 use kube::api::Patch;
 use kube::{Api, Client};

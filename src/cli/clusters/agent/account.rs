@@ -1,25 +1,27 @@
 //! `solar-controller agent-account`: creates the account of an agent on the management cluster, and prints its
 //! kubeconfig.
 
-use std::path::PathBuf;
 use std::time::Duration;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
+use kube::ResourceExt as _;
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
-use oci_registry::pem;
 use serde_json::{Value, json};
+use solar_api::names::{LOGIN_ANNOTATION, REVOKED_ANNOTATION};
 use solar_api::{GROUP, Target, TargetReport, TargetReportSpec};
+use solar_cluster::login::{self, Login};
 use solar_cluster::{Connection, access, account, get};
-use solar_core::naming::fit::fit;
 use solar_core::naming::object::ObjectName;
-use solar_terminal::{duration, say, warn};
+use solar_core::target_report::{TOKEN_ANNOTATION, agent_account};
+use solar_terminal::{say, warn};
 
+use super::access::AccessArgs;
+use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
+use crate::agent::problem;
 use crate::agent::token::{self, NAME, Token};
 use crate::cli::args::connection::{ConnectArgs, TargetArgs, namespace_name};
 
@@ -27,10 +29,6 @@ use crate::cli::args::connection::{ConnectArgs, TargetArgs, namespace_name};
 pub(in crate::cli) const DEFAULT_DURATION: Duration = Duration::from_hours(365 * 24);
 /// The field manager of the account's objects.
 const MANAGER: &str = "solar-controller";
-/// The longest name of an object.
-const MAX_NAME: usize = 253;
-/// How often, and after which pause, to look for the token in a new Secret.
-const LOOKS: (u32, Duration) = (60, Duration::from_millis(250));
 
 /// Flags of `agent-account`.
 #[derive(Debug, Args)]
@@ -47,63 +45,12 @@ pub struct AccountArgs {
     /// How the agent reaches the management cluster.
     #[command(flatten)]
     pub access: AccessArgs,
-    /// Delete the account instead, which revokes all its tokens
+    /// Delete the account instead, which revokes all its tokens and the agent's key. For a deleted Target, also delete its report
     #[arg(long, conflicts_with_all = ["secret", "server", "server_ca", "proxy", "duration", "permanent"])]
     pub revoke: bool,
     /// The management cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
-}
-
-/// How an agent reaches the management cluster.
-#[derive(Debug, Args)]
-pub struct AccessArgs {
-    /// Address at which the agent reaches the management cluster; that of your kubeconfig by default
-    #[arg(long, value_name = "URL")]
-    pub server: Option<url::Url>,
-    /// PEM file with the CA that the agent trusts for the management cluster; by default the CA in your kubeconfig
-    #[arg(long, value_name = "FILE")]
-    pub server_ca: Option<PathBuf>,
-    /// Proxy through which the agent reaches the management cluster
-    #[arg(long, value_name = "URL")]
-    pub proxy: Option<url::Url>,
-    /// How long each token of the agent is valid; 365d by default. The API server may shorten this. The agent renews its token itself
-    #[arg(long, value_parser = duration, value_name = "DURATION")]
-    pub duration: Option<Duration>,
-    /// Give the agent a token that never expires, stored in a Secret on the management cluster. Use it for a cluster that may be
-    /// offline for too long to renew its token
-    #[arg(long, conflicts_with = "duration")]
-    pub permanent: bool,
-}
-
-impl AccessArgs {
-    /// Returns `address`, the entry for the management cluster in the agent's kubeconfig, with these flags.
-    pub(in crate::cli) fn applied_to(
-        &self,
-        mut address: kube::config::Cluster,
-    ) -> Result<kube::config::Cluster, String> {
-        if let Some(server) = &self.server {
-            address.server = Some(server.as_str().trim_end_matches('/').to_owned());
-        }
-        if let Some(file) = &self.server_ca {
-            let failed = |why: String| format!("--server-ca {}: {why}", file.display());
-            let bytes = std::fs::read(file).map_err(|error| failed(error.to_string()))?;
-            let plain = pem::certificates(&bytes);
-            if plain == Err(pem::InvalidPem::Missing) || pem::text(&bytes).contains("PRIVATE KEY") {
-                return Err(failed("it must contain PEM certificates, and no key".to_owned()));
-            }
-            let plain = plain.map_err(|problem| failed(problem.to_string()))?;
-            address.certificate_authority_data = Some(STANDARD.encode(plain));
-            address.insecure_skip_tls_verify = None;
-        }
-        if let Some(proxy) = &self.proxy {
-            if !["http", "https", "socks5"].contains(&proxy.scheme()) {
-                return Err("--proxy is not an address such as http://proxy.example.com:3128".to_owned());
-            }
-            address.proxy_url = Some(proxy.to_string());
-        }
-        Ok(address)
-    }
 }
 
 /// Creates or deletes the account.
@@ -118,9 +65,10 @@ pub fn run(args: &AccountArgs) -> Result<(), String> {
         if args.revoke {
             return account.revoke().await;
         }
-        let address = args.access.applied_to(args.connect.address().await?)?;
-        get::<Target>(&connection, &target).await?;
+        let address = args.access.resolve(&args.connect).await?;
+        let stored = get::<Target>(&connection, &target).await?;
         account.create().await?;
+        account.withdraw_login(&stored).await;
         let token = if args.access.permanent {
             account.permanent_token().await?
         } else {
@@ -143,6 +91,11 @@ pub(in crate::cli) fn yaml(value: &Value) -> Result<String, String> {
     serde_saphyr::to_string(value).map_err(|error| error.to_string())
 }
 
+/// Returns the patch that removes the login of `recover` from a Target.
+fn without_login() -> Value {
+    json!({ "metadata": { "annotations": { LOGIN_ANNOTATION: null } } })
+}
+
 /// A ServiceAccount with a Role and a RoleBinding of the same name, and perhaps a Secret.
 pub(in crate::cli) struct Account<'a> {
     connection: &'a Connection,
@@ -156,11 +109,7 @@ impl<'a> Account<'a> {
         if !target.is_possible() {
             return Err(format!("no Target can be named `{target}`"));
         }
-        Ok(Self {
-            connection,
-            target,
-            name: target.sibling(fit(&format!("{NAME}-{}", target.name), MAX_NAME)),
-        })
+        Ok(Self { connection, target, name: agent_account(target) })
     }
 
     /// Returns the ServiceAccount, the Role and the RoleBinding.
@@ -230,7 +179,7 @@ impl<'a> Account<'a> {
         match self.api::<K>().patch(&self.name.name, &params, &Patch::Apply(object)).await {
             // The Role of the binding does not exist yet.
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(()),
-            tried => tried.map(drop).map_err(|error| self.failed::<K>("create", error)),
+            tried => tried.map(drop).map_err(|error| self.cannot_create::<K>(error)),
         }
     }
 
@@ -289,20 +238,24 @@ impl<'a> Account<'a> {
 
     /// Returns the token that never expires. Kubernetes writes it to a Secret, and it is valid as long as that exists.
     pub async fn permanent_token(&self) -> Result<String, String> {
-        for _ in 0..LOOKS.0 {
-            let data = self.apply::<Secret>(self.token_secret()).await?.data.unwrap_or_default();
-            if let Some(token) = data.get("token").and_then(|it| String::from_utf8(it.0.clone()).ok()) {
-                // No expiry has to be announced any more.
-                let _ = token::announce(&self.connection.client, self.target, None).await;
-                warn("The token does not expire. `agent-account --revoke` ends it.");
-                return Ok(token);
-            }
-            tokio::time::sleep(LOOKS.1).await;
-        }
-        Err(format!(
-            "Kubernetes has put no token into Secret {}: check its token controller, or leave out --permanent",
-            self.name
-        ))
+        self.apply::<Secret>(self.token_secret()).await?;
+        let token = account::issued_token(self.connection, &self.name).await?;
+        // No expiry has to be announced any more.
+        let _ = token::announce(&self.connection.client, self.target, None).await;
+        warn("The token does not expire. `agent-account --revoke` ends it.");
+        Ok(token)
+    }
+
+    /// Creates the account and a token. Returns them with `address` as a text that only the agent with `agent_key` can read.
+    pub async fn sealed_login(
+        &self,
+        address: &kube::config::Cluster,
+        agent_key: &str,
+    ) -> Result<String, String> {
+        login::check(address)?;
+        self.create().await?;
+        let token = Token::request(&self.connection.client, &self.name, DEFAULT_DURATION).await?;
+        login::seal(&Login { address: address.clone(), token: token.text }, self.target, agent_key)
     }
 
     /// Returns the agent's kubeconfig.
@@ -311,14 +264,54 @@ impl<'a> Account<'a> {
     }
 
     async fn revoke(&self) -> Result<(), String> {
-        let existed = self.delete::<ServiceAccount>().await?;
-        self.delete::<RoleBinding>().await?;
-        self.delete::<Role>().await?;
-        // The tokens are revoked, whether or not there still is a report. Kubernetes deletes the Secret of a permanent one.
-        let _ = token::announce(&self.connection.client, self.target, None).await;
+        let existed = self.delete::<ServiceAccount>(&self.name).await?;
+        self.delete::<RoleBinding>(&self.name).await?;
+        self.delete::<Role>(&self.name).await?;
+        // Kubernetes deletes the Secret of a permanent token.
         let outcome = if existed { "is deleted" } else { "does not exist, so no token was revoked" };
         say(&format!("The account {} {outcome}.", self.name));
+        self.forget_key().await.map_err(|why| {
+            format!(
+                "{why}. So `recover` could give a new login to the holder of the agent's key: run this again"
+            )
+        })
+    }
+
+    /// Removes the agent's key from the report, and from the charts of the Target. Without a Target, it deletes the report.
+    async fn forget_key(&self) -> Result<(), String> {
+        let of_report = json!({ "metadata": { "annotations": { TOKEN_ANNOTATION: null } }, "spec": { "agentKey": null } });
+        self.merge::<TargetReport>(&of_report).await?;
+        let mut of_target = without_login();
+        of_target["metadata"]["annotations"][REVOKED_ANNOTATION] = json!(Clock::machine().wall());
+        if !self.merge::<Target>(&of_target).await? && self.delete::<TargetReport>(self.target).await? {
+            say(&format!("The TargetReport {} is deleted, because there is no such Target.", self.target));
+        }
         Ok(())
+    }
+
+    /// Takes the login of `recover` out of the charts of `target`, because its agent gets another one.
+    pub async fn withdraw_login(&self, target: &Target) {
+        if target.annotations().contains_key(LOGIN_ANNOTATION)
+            && let Err(why) = self.merge::<Target>(&without_login()).await
+        {
+            warn(&format!(
+                "warning: {why}. Remove its annotation {LOGIN_ANNOTATION}, which has an earlier login"
+            ));
+        }
+    }
+
+    /// Merges `patch` into the object that is named like the Target. Returns whether that exists.
+    async fn merge<K: Namespaced>(&self, patch: &Value) -> Result<bool, String> {
+        match self
+            .api::<K>()
+            .patch(&self.target.name, &PatchParams::default(), &Patch::Merge(patch))
+            .await
+            .map_err(problem)
+        {
+            Ok(_) => Ok(true),
+            Err(Problem::NotFound) => Ok(false),
+            Err(problem) => Err(format!("cannot update {} {}: {problem}", kind_name::<K>(), self.target)),
+        }
     }
 
     fn api<K: Namespaced>(&self) -> Api<K> {
@@ -334,19 +327,21 @@ impl<'a> Account<'a> {
                 self.connection.url,
                 kind_name::<K>()
             ),
-            error => self.failed::<K>("create", error),
+            error => self.cannot_create::<K>(error),
         })
     }
 
     /// Returns whether the object existed.
-    async fn delete<K: Namespaced>(&self) -> Result<bool, String> {
-        match self.api::<K>().delete(&self.name.name, &DeleteParams::default()).await {
+    async fn delete<K: Namespaced>(&self, name: &ObjectName) -> Result<bool, String> {
+        match self.api::<K>().delete(&name.name, &DeleteParams::default()).await {
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(false),
-            deleted => deleted.map(|_| true).map_err(|error| self.failed::<K>("delete", error)),
+            deleted => deleted.map(|_| true).map_err(|error| {
+                format!("cannot delete {} {name}: {}", kind_name::<K>(), Problem::from(error))
+            }),
         }
     }
 
-    fn failed<K: Namespaced>(&self, action: &str, error: kube::Error) -> String {
-        format!("cannot {action} {} {}: {}", kind_name::<K>(), self.name, Problem::from(error))
+    fn cannot_create<K: Namespaced>(&self, error: kube::Error) -> String {
+        format!("cannot create {} {}: {}", kind_name::<K>(), self.name, Problem::from(error))
     }
 }

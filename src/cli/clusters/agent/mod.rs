@@ -1,5 +1,6 @@
 //! `solar-controller agent`: keeps the TargetReport of a cluster up to date.
 
+pub mod access;
 pub mod account;
 pub(super) mod manifests;
 pub mod options;
@@ -18,7 +19,8 @@ use tokio::net::TcpListener;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Cluster;
 use crate::adapters::log_targets;
-use crate::agent::{Agent, Connect, Program, token};
+use crate::agent::login::{self, Credentials};
+use crate::agent::{Agent, Connect, Program};
 use crate::cli::args::connection::{self, ConnectArgs, TargetArgs};
 use crate::http::address::{ListenAddress, listen};
 use crate::http::pages::{self, Page, Protection};
@@ -90,14 +92,12 @@ async fn serve_readiness(listener: Option<TcpListener>, program: Arc<Program>) {
 pub fn run(args: &AgentArgs) -> Result<(), String> {
     telemetry::init_with("solar_controller=info,off", args.log_format);
     let clock = Clock::machine();
+    let credentials = Credentials::new(args.management_kubeconfig.clone());
     let agent = Agent {
         target: args.target.full_name()?,
         cluster: connect(args.connect.clone()),
         flux_namespace: args.flux_namespace.clone(),
-        management: connect(ConnectArgs {
-            kubeconfig: Some(args.management_kubeconfig.clone()),
-            context: None,
-        }),
+        management: credentials.connect(),
         requests_fetches: !args.read_only,
         seed: clock.wall_exact().subsec_nanosecond().unsigned_abs().into(),
         clock,
@@ -117,9 +117,8 @@ pub fn run(args: &AgentArgs) -> Result<(), String> {
         tokio::select! {
             biased;
             _ = signals.next() => {}
-            () = Box::pin(agent.run_in(&program)) => {}
+            () = Box::pin(login::run(&agent, &credentials, &program)) => {}
             () = Box::pin(serve_readiness(listener, program.clone())) => {}
-            () = Box::pin(token::keep_valid(&agent, &args.management_kubeconfig)) => {}
         }
         Ok(())
     })

@@ -9,7 +9,7 @@ use solar_terminal::duration;
 use super::settings::Setting;
 use crate::cli::args::connection::{ConnectArgs, TargetArgs, namespace_name};
 use crate::cli::args::values::label;
-use crate::cli::clusters::agent::account::AccessArgs;
+use crate::cli::clusters::agent::access::AccessArgs;
 use crate::cli::clusters::agent::options::AgentOptions;
 use crate::cli::clusters::bootstrap;
 

@@ -113,11 +113,13 @@ pub(super) fn may_push_to(registries: &[Registry], name: &str) -> Result<(), Str
 }
 
 /// Fails if a cluster that pulls from `current` belongs to another Target. `url` has the charts of the Target `name`.
+/// `reporting` is the Target of `current`, if a cluster still reports for it.
 pub(super) fn may_follow(
     name: &ObjectName,
     target: Option<&Target>,
     url: &str,
     current: &str,
+    reporting: Option<&ObjectName>,
 ) -> Result<(), String> {
     let current = current.trim_end_matches('/');
     let is_chart_of = |name: &ObjectName| layout::chart_path(current) == layout::bootstrap_repository(name);
@@ -134,6 +136,14 @@ pub(super) fn may_follow(
         return Err(format!(
             "the cluster follows Target {name}, which does not exist. A new one without its labels or bindings would \
              uninstall workloads: create the Target as it was, and run this again"
+        ));
+    }
+    // A successor would take over from a Target that another cluster may need.
+    if let Some(other) = reporting {
+        return Err(format!(
+            "the cluster follows another Target, {other}, which still gets reports. Connecting it would uninstall its workloads. \
+             Check --cluster-context. If this cluster is a copy of that Target's cluster, replace it with an empty one. If it is \
+             the only one, see `solar-controller docs everyday-tasks#rename-a-target`"
         ));
     }
     Err(format!(
@@ -271,8 +281,18 @@ mod tests {
             (true, url("here", "b"), false),
         ] {
             let name = ObjectName::new("fleet", "a");
-            let found = may_follow(&name, exists.then_some(&target), &url("here", "a"), &current);
+            let found = may_follow(&name, exists.then_some(&target), &url("here", "a"), &current, None);
             assert_eq!(found.is_ok(), is_allowed, "{exists} {current}");
+        }
+    }
+
+    #[test]
+    fn former_names_are_only_advised_if_the_other_target_gets_no_reports() {
+        let (name, other) = (ObjectName::new("fleet", "a"), ObjectName::new("fleet", "b"));
+        for (reporting, is_advised) in [(None, true), (Some(&other), false)] {
+            let (url, current) = ("oci://here/fleet/bootstrap-a", "oci://here/fleet/bootstrap-b");
+            let refusal = may_follow(&name, None, url, current, reporting).unwrap_err();
+            assert_eq!(refusal.contains("formerNames"), is_advised, "{refusal}");
         }
     }
 

@@ -10,7 +10,9 @@ use sha2::{Digest as _, Sha256};
 use solar_api::names::SET_LABEL;
 use solar_api::{ObjectReference, Registry, Target, TargetReport, TargetSpec};
 use solar_cluster::explain;
-use solar_core::target_report::{CachedReport, standing};
+use solar_core::charts::layout;
+use solar_core::naming::object::ObjectName;
+use solar_core::target_report::{CachedReport, Silence, standing};
 use solar_core::targets::CachedTarget;
 
 use super::settings::{self, Installed, Login, Setting, Settings};
@@ -74,12 +76,9 @@ impl Job<'_> {
         let mut objects: Vec<Value> = serde_saphyr::from_multiple(&yaml).map_err(|it| it.to_string())?;
         let is_signed = registry.spec.signing_secret_ref.is_some();
         if let Some(source) = &installed.source {
-            checks::may_follow(
-                name,
-                stored.as_ref(),
-                &url,
-                source["spec"]["url"].as_str().unwrap_or_default(),
-            )?;
+            let current = source["spec"]["url"].as_str().unwrap_or_default();
+            let reporting = if current == url { None } else { self.reporting_target(current).await };
+            checks::may_follow(name, stored.as_ref(), &url, current, reporting.as_ref())?;
             if keep_source(&installed, &source["spec"], &mut objects, is_signed)? {
                 wanted.take(Setting::Interval, &present);
             }
@@ -169,6 +168,17 @@ impl Job<'_> {
             mirror: None,
             connect: self.args.connect.clone(),
         }
+    }
+
+    /// Returns the Target of this namespace whose charts are at `url`, if a cluster is known to report for it.
+    async fn reporting_target(&self, url: &str) -> Option<ObjectName> {
+        let path = layout::chart_path(url.trim_end_matches('/'));
+        let targets = self.api::<Target>().list(&ListParams::default()).await.ok()?;
+        let mut targets = targets.iter().map(CachedTarget::from);
+        let target = targets.find(|it| path == layout::bootstrap_repository(&it.meta.name))?;
+        let report = self.api::<TargetReport>().get(&target.meta.name.name).await.ok()?;
+        let silence = standing(&CachedReport::from(&report), &target, self.clock.wall()).err();
+        matches!(silence, None | Some(Silence::SeveralClusters)).then(|| target.meta.name.clone())
     }
 
     /// Checks whether `target` already has a cluster. The cluster to connect follows no Target.

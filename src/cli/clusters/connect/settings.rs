@@ -71,9 +71,7 @@ impl Installed {
 
     /// Returns how the agent reaches the management cluster, if its kubeconfig can be read.
     pub fn address(&self) -> Option<kube::config::Cluster> {
-        let kubeconfig: Value = serde_saphyr::from_str(self.kubeconfig.as_deref()?).ok()?;
-        let address = kubeconfig.pointer("/clusters/0/cluster").filter(|it| it["server"].is_string())?;
-        serde_json::from_value(address.clone()).ok()
+        token::address_in(self.kubeconfig.as_deref()?)
     }
 
     /// Returns whether the object that holds `setting` exists.
@@ -184,7 +182,7 @@ impl Settings {
         login: Login,
     ) -> Result<bool, String> {
         let (present, own) = (&self.address, &defaults.address);
-        let named = args.access.server.as_ref().map(|it| it.as_str().trim_end_matches('/'));
+        let named = args.access.endpoint.server.as_ref().map(|it| it.as_str().trim_end_matches('/'));
         let named = named.or(own.server.as_deref().filter(|_| args.reset.contains(&Setting::Server)));
         // With the same CA, the account was only revoked.
         let has_same_ca =

@@ -75,6 +75,7 @@ impl Job<'_> {
         let earlier = self.find::<TargetReport>().await?.and_then(|it| it.spec.observed_at);
         let kubeconfig = self.account.kubeconfig(&plan.wanted.address, &token)?;
         self.cluster.apply(&token::secret(self.cluster.namespace, &kubeconfig)).await?;
+        self.account.withdraw_login(&target).await;
         for object in &plan.objects {
             let is_changed = self.cluster.apply(object).await?;
             needs_new_report |= is_changed && object["kind"] == "Deployment";

@@ -4,10 +4,20 @@ use std::fmt;
 
 use jiff::{SignedDuration, Timestamp};
 
+use crate::naming::fit::fit;
+use crate::naming::object::ObjectName;
+
 /// The annotation of a TargetReport with the [`Validity`] of its agent's token.
 pub const TOKEN_ANNOTATION: &str = "solar.opendefense.cloud/token-validity";
 /// How long before its expiry a token is announced.
 const NOTICE: SignedDuration = SignedDuration::from_hours(30 * 24);
+/// The longest name of an object.
+const MAX_NAME: usize = 253;
+
+/// Returns the ServiceAccount whose tokens the agent of `target` uses.
+pub fn agent_account(target: &ObjectName) -> ObjectName {
+    target.sibling(fit(&format!("solar-agent-{}", target.name), MAX_NAME))
+}
 
 /// The period in which a token is valid. Its text is `ISSUED/EXPIRES`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
