@@ -1,11 +1,9 @@
 //! The pipeline's accounts. Their tokens are in Secrets, because clouds shorten all other tokens to a day or two.
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
-use solar_cluster::account;
+use solar_cluster::{Connection, account};
+use solar_core::naming::object::ObjectName;
 
-use crate::cluster::{Cluster, SECRET, eventually, text};
 use crate::files::scalar;
 
 /// The accounts for `apply` and for `wait`.
@@ -25,19 +23,8 @@ fn secret(account: &str) -> String {
 }
 
 /// Waits until Kubernetes has issued the token of `account`.
-pub(crate) async fn token(cluster: Cluster<'_>, namespace: &str, account: &str) -> Result<String, String> {
-    let name = secret(account);
-    let token = eventually(async || {
-        let stored = cluster.get(SECRET, namespace, &name).await?.unwrap_or_default();
-        let token =
-            STANDARD.decode(text(&stored, "/data/token")).ok().and_then(|it| String::from_utf8(it).ok());
-        Ok(token.filter(|it| !it.is_empty()))
-    });
-    token.await?.ok_or_else(|| {
-        format!(
-            "Kubernetes has put no token into Secret {namespace}/{name}: check that its token controller runs"
-        )
-    })
+pub(crate) async fn token(connection: &Connection, namespace: &str, account: &str) -> Result<String, String> {
+    account::issued_token(connection, &ObjectName::new(namespace, &*secret(account))).await
 }
 
 pub(crate) fn kubeconfig(

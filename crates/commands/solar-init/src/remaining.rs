@@ -1,4 +1,4 @@
-//! The steps that are left to the user.
+//! The remaining steps, which the user must take.
 
 use std::path::Path;
 
@@ -60,5 +60,5 @@ pub(crate) fn lines(job: &Job<'_>, folder: &Path, keys: &[String], branch: &str)
                 .into_iter()
                 .chain(details.into_iter().map(|it| format!("     {it}")))
         });
-    [String::new(), "What is left to do:".to_owned()].into_iter().chain(numbered).collect()
+    [String::new(), "Remaining steps:".to_owned()].into_iter().chain(numbered).collect()
 }

@@ -204,7 +204,7 @@ impl<'a> Setup<'a> {
         let config = self.push.config(&job.registry.host);
         self.private.save(REGISTRY_CONFIG, &config, |saved| saved == config.as_bytes())?;
         for account in ACCOUNTS {
-            let token = accounts::token(Cluster(job.connection), job.namespace, account).await?;
+            let token = accounts::token(job.connection, job.namespace, account).await?;
             let kubeconfig = accounts::kubeconfig(&job.address, job.namespace, account, &token)?;
             self.private.save(&format!("{account}.kubeconfig"), &kubeconfig, |saved| {
                 accounts::has_token(saved, &token)
