@@ -106,8 +106,10 @@ fn pending(why: &str) -> Found {
 /// Returns the marks of the affected workloads of `target`, and of the failures of the others.
 pub(super) fn of(view: &View<'_>, rules: &[Rule<'_>], target: &CachedTarget) -> Vec<(ObjectName, Mark)> {
     let (cache, name) = (view.cache(), &target.meta.name);
+    // A commit that changes nothing has notes about all Targets, so that its success is not taken for theirs.
+    let is_idle = rules.is_empty();
     let rules: Vec<_> = rules.iter().filter(|it| it.may_reach(target)).collect();
-    if rules.is_empty() || target.meta.terminating {
+    if rules.is_empty() && !is_idle || target.meta.terminating {
         return Vec::new();
     }
     let deliveries =
