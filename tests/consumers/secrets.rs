@@ -135,6 +135,63 @@ fn a_password_passes_the_stages_and_a_wrong_key_is_undone_at_the_canary() {
     assert_eq!(found(), "db=second kept=first");
 }
 
+/// A key that does not fit holds Flux at the moment before it has decrypted a Secret.
+#[test]
+fn a_new_pod_never_finds_the_password_of_another_revision() {
+    let Some((team, key)) = Team::new("copies").zip(Key::new()) else { return };
+    let (story, repository) = (&team.story, &team.repository);
+    story.send(Method::POST, &collection("Secret", "copies"), &keys("copies", &key));
+    let container = json!({ "name": "main", "image": "images.example/web:1", "envFrom": [{ "secretRef": { "name": "db" } }] });
+    let template =
+        json!({ "metadata": { "labels": { "app": "web" } }, "spec": { "containers": [container] } });
+    let spec = json!({ "selector": { "matchLabels": { "app": "web" } }, "template": template });
+    let deployment =
+        json!({ "apiVersion": "apps/v1", "kind": "Deployment", "metadata": { "name": "web" }, "spec": spec });
+    repository.write("app/web.json", deployment.to_string());
+    let first = key.encrypt(&secret("db", "first"));
+    repository.write("app/db.yaml", &first);
+    let decryption = json!({ "secretRef": { "name": "sops-keys" } });
+    team.name("app", &json!({ "rollout": stages(), "restartOnConfig": true, "decryption": decryption, "helm": { "timeout": "30s" } }));
+    team.merge("Begin");
+    story.next_chart("edge");
+    let _agent = story.connect_with_agent("edge");
+    story.until_installed_is("Target", "edge", "UpToDate");
+    let secrets = || story.items(&collection("Secret", &story.apps()));
+    let used = || {
+        let mut deployment =
+            story.items(&format!("/apis/apps/v1/namespaces/{}/deployments", story.apps())).remove(0);
+        deployment["spec"]["template"]["spec"]["containers"][0]["envFrom"][0]["secretRef"]["name"]
+            .take()
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    let of_first = used();
+    assert_eq!(passwords(&secrets()), format!("db=first {of_first}=first"));
+
+    repository.write("app/db.yaml", key.encrypt(&secret("db", "second")));
+    team.merge("Change the password");
+    team.until_rolled_out(&["app"]);
+    let of_second = used();
+    let second = format!("db=second {of_second}=second");
+    assert_eq!(passwords(&secrets()), second);
+
+    repository.write("app/db.yaml", Key::new().unwrap().encrypt(&secret("db", "third")));
+    team.merge("Encrypt for the wrong key");
+    story.until("new Pods name a Secret that does not exist yet", || {
+        ![&of_first, &of_second].contains(&&used())
+    });
+    story.until_condition("Release", "app", "RolledOut", "Withdrawn");
+    assert_eq!(passwords(&secrets()), second, "the running Pods could not start again");
+    story.until("the undo has arrived", || used() == of_second);
+    story.until_installed_is("Target", "edge", "UpToDate");
+
+    repository.write("app/db.yaml", &first);
+    team.merge("Return to the first password");
+    team.until_rolled_out(&["app"]);
+    assert_eq!((used(), passwords(&secrets())), (of_first.clone(), format!("db=first {of_first}=first")));
+}
+
 #[test]
 fn an_external_secret_that_is_not_synced_fails_the_canary_by_its_name() {
     let Some(team) = Team::new("external") else { return };

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use solar_render::folder::CHECKSUM_ANNOTATION;
+use solar_render::folder::{CHECKSUM_ANNOTATION, encrypted_secret};
 use test_support::repository::{config_map, release};
 use test_support::sops::Key;
 
@@ -57,6 +57,7 @@ fn write_application(team: &Team, key: &Key) {
     ];
     owners[0]["metadata"]["namespace"] = "default".into();
     owners[1]["spec"]["template"]["metadata"]["annotations"] = json!({ "own": "stays" });
+    owners[2]["spec"]["updateStrategy"]["type"] = "OnDelete".into();
     owners[4]["metadata"]["namespace"] = "other".into();
     owners[7]["spec"]["template"] = "text".into();
     for (number, owner) in owners.iter().enumerate() {
@@ -106,6 +107,90 @@ fn only_the_pods_that_use_a_changed_object_get_another_checksum() {
         team.replace("app/sites/one/plain.yaml", "sesame", "other");
         team.write("app/sites/one/sealed.yaml", key.encrypt(&secret("sealed", "other")));
         assert_eq!(restarted(&build(true)), ["init", "volume"]);
+    }
+}
+
+/// Builds the folder `app` with the field, and returns its objects.
+fn render_with_restarts(team: &Team) -> Vec<Value> {
+    team.name("app", "app", json!({ "decryption": {}, "restartOnConfig": true }));
+    team.render(&team.build().0[0], &json!({ "solar": { "namespace": "flux", "source": "app" } })).unwrap()
+}
+
+#[test]
+fn pods_require_a_copy_of_an_encrypted_secret_whose_name_follows_its_content() {
+    let Some((team, key)) = Team::new().zip(Key::new()) else { return };
+    let spec = |name: &str, optional: bool| {
+        let with = |mut reference: Value| {
+            reference.as_object_mut().unwrap().extend(optional.then(|| ("optional".to_owned(), true.into())));
+            reference
+        };
+        let env = [
+            with(json!({ "name": name, "key": "password" })),
+            json!({ "name": name, "key": "absent", "optional": true }),
+        ];
+        let env = env.map(|it| json!({ "valueFrom": { "secretKeyRef": it } }));
+        let items = [json!({ "key": "password" }), json!({ "key": "absent" })];
+        json!({
+            "containers": [{ "env": env, "envFrom": [{ "secretRef": with(json!({ "name": name })) }, { "configMapRef": { "name": "db" } }] }],
+            "volumes": [
+                { "secret": with(json!({ "secretName": name, "items": items[..=usize::from(optional)] })) },
+                { "projected": { "sources": [{ "secret": { "name": name } }] } },
+            ],
+        })
+    };
+    team.write("app/web.json", owner("Deployment", "web", spec("db", true)).to_string());
+    team.write("app/job.json", owner("Job", "job", spec("db", true)).to_string());
+    let [first, second] = ["first", "second"].map(|password| {
+        team.write(
+            "app/db.yaml",
+            key.encrypt(&secret("db", password).replace("  name:", "  labels: {a: b}\n  name:")),
+        );
+        let objects = render_with_restarts(&team);
+        let all = objects.iter().filter_map(|it| Some((it, encrypted_secret(it)?)));
+        let [(of_original, original), (kustomization, copy)] = [true, false].map(|is_original| {
+            all.clone().find(|(_, it)| (it["metadata"]["name"] == "db") == is_original).unwrap()
+        });
+        let name = copy["metadata"]["name"].as_str().unwrap().to_owned();
+        let pods =
+            |kind: &str| &objects.iter().find(|it| it["kind"] == kind).unwrap()["spec"]["template"]["spec"];
+        assert_eq!([pods("Deployment"), pods("Job")], [&spec(&name, false), &spec("db", true)]);
+        assert_eq!([&copy["stringData"], &copy["sops"]], [&original["stringData"], &original["sops"]]);
+        assert_eq!(
+            [&original["metadata"]["labels"]["a"], &copy["metadata"]["labels"]],
+            [&json!("b"), &Value::Null]
+        );
+        assert_ne!(kustomization["metadata"]["name"], of_original["metadata"]["name"]);
+        (name, kustomization["metadata"]["name"].clone())
+    });
+    assert_ne!(first.0, second.0);
+    assert_eq!(first.1, second.1);
+}
+
+#[test]
+fn earlier_copies_stay_for_workloads_that_may_keep_earlier_pods() {
+    let Some((team, key)) = Team::new().zip(Key::new()) else { return };
+    let partition = |it: u8| json!({ "updateStrategy": { "rollingUpdate": { "partition": it } } });
+    // The last column says whether Flux deletes earlier copies, if there is a copy.
+    for (kind, name, more, prunes) in [
+        ("Deployment", "db", json!({}), Some(true)),
+        ("StatefulSet", "db", partition(0), Some(true)),
+        ("StatefulSet", "db", partition(2), Some(false)),
+        ("Deployment", "db", json!({ "paused": true }), Some(false)),
+        ("Rollout", "db", json!({}), Some(false)),
+        ("DaemonSet", "db", json!({ "updateStrategy": { "type": "OnDelete" } }), None),
+        ("Deployment", "db-g2hk5mt976", json!({}), None),
+    ] {
+        let mut object = owner(kind, "web", json!({ "volumes": [{ "secret": { "secretName": name } }] }));
+        json_patch::merge(&mut object["spec"], &more);
+        team.write("app/web.json", object.to_string());
+        team.write("app/db.yaml", key.encrypt(&secret(name, "sesame")));
+        let mut objects = render_with_restarts(&team);
+        objects.retain(|it| encrypted_secret(it).is_some_and(|it| it["metadata"]["name"] != name));
+        assert_eq!(
+            objects.first().and_then(|it| it["spec"]["prune"].as_bool()),
+            prunes,
+            "{kind} {name} {more}"
+        );
     }
 }
 

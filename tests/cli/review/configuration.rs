@@ -66,7 +66,7 @@ fn the_checksum_of_a_folder_is_hidden_and_covers_all_but_patches() {
 }
 
 #[test]
-fn a_restart_does_not_try_an_encrypted_secret_that_keeps_its_name() {
+fn only_restart_on_config_makes_pods_try_an_encrypted_secret() {
     let Some((repository, key)) = fleet().zip(Key::new()) else { return };
     let secret = |password: &str| {
         key.encrypt(&format!(
@@ -75,10 +75,18 @@ fn a_restart_does_not_try_an_encrypted_secret_that_keeps_its_name() {
     };
     repository.write("app/db.yaml", secret("first"));
     repository.write("app/web.yaml", DEPLOYMENT);
-    name(&repository, "web", json!({ "rollout": stages(), "restartOnConfig": true, "decryption": {} }));
+    name(&repository, "web", json!({ "rollout": stages(), "decryption": {} }));
     repository.commit("Begin");
     repository.replace("app/web.yaml", "web:1", "web:2");
     plan(&repository, FLAGS).is(0, &["web:2"]);
     repository.write("app/db.yaml", secret("second"));
-    plan(&repository, FLAGS).is(1, &["Secret db changes", "before Flux has decrypted it", "secretGenerator"]);
+    plan(&repository, FLAGS).is(1, &["Secret db changes", "Set spec.restartOnConfig to true"]);
+
+    name(&repository, "web", json!({ "rollout": stages(), "restartOnConfig": true, "decryption": {} }));
+    repository.commit("Restart");
+    repository.write("app/db.yaml", secret("third"));
+    plan(&repository, "--render --fail-on canary,danger,doubt")
+        .is(0, &["Secret db-"])
+        .lacks("warning")
+        .lacks("delete");
 }

@@ -23,13 +23,13 @@ pub(crate) enum Remedy {
     Patch,
     /// With `OnDelete`, a new template replaces no Pod.
     Strategy,
-    /// Flux decrypts the Secret after Helm has applied the Pod template, so even a new Pod may read the old one.
-    Generator,
+    /// The Pods name an encrypted Secret itself, and not its copy from `restartOnConfig`. Even a new Pod may read the old content.
+    Copy,
 }
 
 impl Remedy {
     fn problem(self) -> &'static str {
-        if self == Self::Generator { "may start before Flux has decrypted it" } else { "do not restart" }
+        if self == Self::Copy { "may start before Flux has decrypted it" } else { "do not restart" }
     }
 
     fn advice(self) -> &'static str {
@@ -42,7 +42,9 @@ impl Remedy {
                 "No checksum covers spec.helm.patches, so also change an annotation of the Pods there"
             }
             Self::Strategy => "Set their updateStrategy to RollingUpdate",
-            Self::Generator => "Make it with a secretGenerator, which gives it a new name with each change",
+            Self::Copy => {
+                "Set spec.restartOnConfig to true, and refer to the Secret in the folder, not in spec.helm.patches"
+            }
         }
     }
 }
@@ -160,7 +162,7 @@ pub(crate) fn untried(old: &Objects, new: &Objects, remedy: Remedy) -> BTreeSet<
             for (key, before, after) in changed.iter().filter(|(key, ..)| used.names(key, owner)) {
                 let remedy = match (is_manual && old.contains_key(owner), after["sops"].is_object(), stays) {
                     (true, ..) => Remedy::Strategy,
-                    (_, true, _) => Remedy::Generator,
+                    (_, true, _) => Remedy::Copy,
                     (.., true) => remedy,
                     _ => continue,
                 };

@@ -11,6 +11,7 @@ pub const CHECKSUM_ANNOTATION: &str = "solar.opendefense.cloud/config-checksum";
 
 /// Makes the chart of manifests in `files` add [`CHECKSUM_ANNOTATION`] to its Pod templates.
 ///
+/// These then name a copy of each encrypted Secret, whose name follows the ciphertext, so no new Pod reads an earlier content.
 /// A chart without containers, or without ConfigMaps and Secrets, stays as it is, and so keeps its version.
 pub fn add_checksums(files: &mut Files) {
     let mentions = |word: &str| {
