@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use test_support::repository::{Repository, config_map, release};
 
-use super::{Ran, fleet, name, plan, stages};
+use super::{Ran, fleet, name, plan, stages, target};
 
 fn build(repository: &Repository, flags: &str) -> Ran {
     Ran::of(repository.command("solar-controller").arg("build").args(flags.split(' ')))
@@ -88,6 +88,31 @@ fn a_release_that_loses_its_defaults_is_a_bypass() {
 }
 
 #[test]
+fn a_single_stage_in_place_of_the_canary_is_a_bypass() {
+    let Some(repository) = with_defaults() else { return };
+    name(&repository, "web", json!({ "rollout": { "stages": [{ "name": "all" }] } }));
+    plan(&repository, "--fail-on bypass").is(1, &["Release fleet/web loses its canary"]);
+}
+
+#[test]
+fn during_a_freeze_a_new_cluster_bypasses_nothing_and_a_revert_need_not_wait() {
+    let Some(repository) = with_defaults() else { return };
+    repository.replace("defaults.yaml", r#""rollout":{"#, r#""rollout":{"paused":true,"#);
+    repository.replace("app/map.yaml", "text: a", "text: b");
+    plan(&repository, "").is(1, &["Release fleet/web is paused, so its change waits"]).lacks("new Targets");
+    repository.commit("Freeze, with a change that waits");
+
+    repository.write("fleet/targets/c.yaml", target("c", json!({ "ring": "prod" }), json!({})));
+    plan(&repository, "").is(1, &["1 to install", "its new Targets get its stable revision"]).lacks("bypass");
+    repository.commit("Add a cluster");
+
+    repository.replace("app/map.yaml", "text: b", "text: a");
+    plan(&repository, "")
+        .is(1, &["A revert to its stable revision passes at once"])
+        .lacks("so its change waits");
+}
+
+#[test]
 fn a_plan_names_each_release_that_a_freeze_does_not_stop() {
     let Some(repository) = with_defaults() else { return };
     name(&repository, "fix", json!({ "rollout": { "paused": false } }));
@@ -103,7 +128,7 @@ fn a_plan_names_each_release_that_a_freeze_does_not_stop() {
         "Release fix, because it sets rollout.paused itself",
         "Release plain, because it has no stages",
         "Release own, because it takes its defaults from fleet/team/defaults.yaml",
-        "Release fleet/web is paused, so its change waits",
+        "Release fleet/web was already paused",
     ];
     plan(&repository, "").is(1, &parts).lacks("does not stop Release web");
     repository.replace("defaults.yaml", r#""paused":true,"#, "");

@@ -11,6 +11,7 @@ use solar_core::rollout::{self, CachedRollout, Stages};
 use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Difference, Settings, differences};
 
+use super::defaults::is_paused;
 use super::workloads::Workload;
 use super::world::{Installations, TargetOutcome};
 
@@ -232,6 +233,10 @@ impl Comparison<'_> {
             .any(|it| it.releases.get(name).is_some_and(|it| it.spec.rollout.is_some()));
         let state = release.status.as_ref().and_then(|status| status.rollout.as_ref());
         let is_withdrawn = state.is_some_and(|state| rollout::withdrawal(state, &new.revision).is_some());
+        // A new Target gets the stable revision, so no change passes the pause with it.
+        let joins_pause = old.is_none()
+            && is_paused(release)
+            && self.before.releases.get(name).is_some_and(|it| it.spec.rollout.is_some());
         let stages = self
             .stages
             .entry(name.clone())
@@ -240,7 +245,7 @@ impl Comparison<'_> {
         Some(Change {
             stage_number: stage.map(|(at, _)| at + 1),
             stage: stage.map(|(at, stages)| stages.name(at).to_owned()),
-            bypasses_stages: has_stages && stage.is_none() && !is_withdrawn,
+            bypasses_stages: has_stages && stage.is_none() && !is_withdrawn && !joins_pause,
             diff,
             ..Change::new(if old.is_some() { Action::Upgrade } else { Action::Install }, Some(new), None)
         })

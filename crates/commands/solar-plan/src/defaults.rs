@@ -3,9 +3,11 @@
 use kube::ResourceExt as _;
 use solar_api::{FirstInstall, Release, ReleaseSpec};
 use solar_build::defaults::{ANNOTATION, lost};
+use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 
 use super::FailOn;
+use super::changes::Action;
 use super::report::Report;
 use super::world::Installations;
 
@@ -18,7 +20,7 @@ pub(super) fn describe(before: &Installations, after: &Installations, report: &m
             report.likely.push(FailOn::Bypass);
             report.warnings.push(escape::line(&format!(
                 "Release {name} loses {what}. Its defaults came from {file}: check that it still lies below that file, and does \
-                 not opt out by mistake"
+                 not opt out or replace the stages by mistake"
             )));
         }
         if let Some(old) = old
@@ -31,22 +33,50 @@ pub(super) fn describe(before: &Installations, after: &Installations, report: &m
                  whole list in {file}: name all kinds that it should keep"
             )));
         }
-        let text = name.to_string();
-        let is_changed = || report.groups.keys().any(|it| it.release == text);
-        let is_staged = || report.groups.keys().any(|it| it.release == text && it.stage.is_some());
-        let begins_at_once = old.is_none_or(|it| it.spec.rollout.is_none())
-            && new.spec.rollout.as_ref().is_some_and(|it| it.first_install != Some(FirstInstall::Staged));
-        if is_paused(new) && begins_at_once && is_changed() {
-            report.warnings.push(format!(
-                "the pause of Release {name} does not stop its first revision: set rollout.firstInstall to Staged"
-            ));
-        } else if is_paused(new) && is_staged() {
-            report.notes.push(format!("Release {name} is paused, so its change waits"));
-        } else if before.is_assumed && !is_paused(new) && old.is_some_and(|it| is_paused(it)) {
+        describe_pause(name, (old.map(|it| &**it), new), before.is_assumed, report);
+    }
+}
+
+/// Says what the pause of the Release `name` stops. If the earlier state `is_assumed`, its stable revision is not known.
+fn describe_pause(
+    name: &ObjectName,
+    (old, new): (Option<&Release>, &Release),
+    is_assumed: bool,
+    report: &mut Report,
+) {
+    let may_have_backlog = is_assumed && old.is_some_and(is_paused);
+    if !is_paused(new) {
+        if may_have_backlog {
             report
                 .notes
                 .push(format!("Release {name} is no longer paused in git, so its waiting changes roll out"));
         }
+        return;
+    }
+    let text = name.to_string();
+    let changes: Vec<_> = report.groups.keys().filter(|it| it.release == text).collect();
+    let begins_at_once = old.is_none_or(|it| it.spec.rollout.is_none())
+        && new.spec.rollout.as_ref().is_some_and(|it| it.first_install != Some(FirstInstall::Staged));
+    if begins_at_once && !changes.is_empty() {
+        report.warnings.push(format!(
+            "the pause of Release {name} does not stop its first revision: set rollout.firstInstall to Staged"
+        ));
+        return;
+    }
+    if changes.iter().any(|it| it.stage.is_some()) {
+        report.notes.push(if may_have_backlog {
+            format!(
+                "Release {name} was already paused, so its Targets may not run the earlier state. A revert to its stable \
+                 revision passes at once, and any other change waits"
+            )
+        } else {
+            format!("Release {name} is paused, so its change waits")
+        });
+    }
+    if changes.iter().any(|it| it.action == Action::Install && it.stage.is_none()) {
+        report.notes.push(format!(
+            "Release {name} is paused, so its new Targets get its stable revision, without the changes that wait"
+        ));
     }
 }
 
@@ -57,7 +87,7 @@ fn no_longer_kept(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<String> {
     (!kinds.is_empty()).then(|| kinds.join(", "))
 }
 
-fn is_paused(release: &Release) -> bool {
+pub(super) fn is_paused(release: &Release) -> bool {
     release.spec.rollout.as_ref().is_some_and(|it| it.paused)
 }
 

@@ -28,13 +28,20 @@ pub const KIND: &str = "ReleaseDefaults";
 pub const ANNOTATION: &str = "solar.opendefense.cloud/source-defaults";
 
 /// Returns the protections that `old` has and `new` lacks.
-pub fn lost(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<&'static str> {
-    let has_stages = |spec: &ReleaseSpec| spec.rollout.as_ref().is_some_and(|it| !it.stages.is_empty());
-    match (has_stages(old) && !has_stages(new), old.defaults.is_some() && new.defaults.is_none()) {
-        (true, true) => Some("its stages and `Safe`"),
-        (true, false) => Some("its stages"),
-        (false, true) => Some("`Safe`"),
-        (false, false) => None,
+pub fn lost(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<String> {
+    let safe = (old.defaults.is_some() && new.defaults.is_none()).then_some("`Safe`");
+    let all: Vec<_> = lost_stages(old, new).into_iter().chain(safe).collect();
+    (!all.is_empty()).then(|| all.join(" and "))
+}
+
+/// Returns what `new` lacks of the stages of `old`: all of them, or the canary, which is a first stage for only some Targets.
+pub fn lost_stages(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<&'static str> {
+    let has_canary =
+        |spec: &ReleaseSpec| Some(spec.rollout.as_ref()?.stages.first()?.target_selector.is_some());
+    match (has_canary(old), has_canary(new)) {
+        (Some(_), None) => Some("its stages"),
+        (Some(true), Some(false)) => Some("its canary"),
+        _ => None,
     }
 }
 
@@ -226,4 +233,32 @@ fn load(root: &Root, folder: &Path) -> Result<Option<Found>, String> {
     let name = root.show(&path);
     let Some(defaults) = read(&path).map_err(|why| format!("{name}: {why}"))? else { return Ok(None) };
     Ok(Some(Found { name, real: root.resolve(folder, FILE)?, defaults }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_loses_its_canary_if_its_first_stage_selects_all_targets() {
+        let canary = "rollout: {stages: [{name: a, targetSelector: {matchLabels: {ring: a}}}, {name: b}]}";
+        let single = "rollout: {stages: [{name: all, batchSize: 1}]}";
+        for (old, new, expected) in [
+            (canary, single, Some("its canary")),
+            (&format!("defaults: Safe, {canary}"), single, Some("its canary and `Safe`")),
+            (canary, "rollout: {stages: []}", Some("its stages")),
+            (single, "", Some("its stages")),
+            // The other Targets follow in a stage of their own.
+            (canary, "rollout: {stages: [{name: own, targetSelector: {matchLabels: {site: a}}}]}", None),
+            (single, single, None),
+            (single, canary, None),
+            ("", single, None),
+        ] {
+            let [before, after] = [old, new].map(|it| -> ReleaseSpec {
+                serde_json::from_value(solar_input::documents(&format!("{{{it}}}")).unwrap().remove(0))
+                    .unwrap()
+            });
+            assert_eq!(lost(&before, &after).as_deref(), expected, "{old} to {new}");
+        }
+    }
 }
