@@ -1,5 +1,6 @@
 //! Decides what is written for one manifest.
 
+mod protection;
 #[cfg(test)]
 mod tests;
 
@@ -104,8 +105,12 @@ pub(super) fn decide(
     let stored = Stored::new(key, object, old.as_ref());
     let is_same = old.as_ref().is_some_and(|it| it.manifest == new.manifest);
     if is_release {
-        check_defaults(object, git)?;
-        keep_orders(&mut applied, (object, &stored), (old.as_ref(), &new), flags)?;
+        protection::check_defaults(object, git)?;
+        keep_orders(&mut applied, (object, &stored), (old.as_ref(), &new));
+        // A `rollout` that only a patch has set stays.
+        if flags.overwrite || stored.is_from_git(&["spec".into(), "rollout".into()]) {
+            protection::check_waiting(key, object, &applied)?;
+        }
     }
     let wanted = with_defaults(key, &applied);
     let Difference { mut changed, mut removed, mut added } = stored.compare(&wanted);
@@ -164,28 +169,12 @@ pub(super) fn decide(
     })
 }
 
-/// Fails if the stored Release `object` would lose its stages or `Safe`, because no file of defaults reaches its manifest `git`.
-fn check_defaults(object: &Value, git: &Value) -> Result<(), String> {
-    let [Some(file), None] =
-        [object, git].map(|it| it["metadata"]["annotations"][defaults::ANNOTATION].as_str())
-    else {
-        return Ok(());
-    };
-    let [old, new] = [object, git].map(|it| serde_json::from_value(it["spec"].clone()).ok());
-    let Some(what) = old.zip(new).and_then(|(old, new)| defaults::lost(&old, &new)) else { return Ok(()) };
-    Err(format!(
-        "it would lose {what}, because {file} no longer applies to it: restore that file, and apply the Release from a file below \
-         it. To opt out on purpose, first apply it there with `rollout: null` and `defaults: null`"
-    ))
-}
-
-/// Gives the Release `applied` the orders of git and of the commands. Fails if it would lose the `rollout` that stops a change.
+/// Gives the Release `applied` the orders of git and of the commands.
 fn keep_orders(
     applied: &mut Value,
     (object, stored): (&Value, &Stored<'_>),
     (old, new): (Option<&Stamp>, &Stamp),
-    flags: &Flags,
-) -> Result<(), String> {
+) {
     let last = old.map_or_else(|| adopted_orders(stored, object, &new.orders), |it| it.orders.clone());
     let mut merged =
         if old.is_some_and(|it| it.manifest == new.manifest) && object["spec"]["rollout"].is_object() {
@@ -200,25 +189,7 @@ fn keep_orders(
             set_field(applied, &PAUSE_MARK.map(str::to_owned), Some(&json!("true")));
         }
     }
-    let (key, state) = (&new.key, &object["status"]["rollout"]);
-    let loses_stages = applied["spec"]["rollout"].is_null()
-        && (flags.overwrite || stored.is_from_git(&["spec".into(), "rollout".into()]));
-    if loses_stages && orders::is_paused(&merged) {
-        return Err(format!(
-            "its rollout is paused, and without spec.rollout the change would reach all Targets: keep spec.rollout, or first run \
-             `solar-controller rollout resume {}`",
-            key.object_name()
-        ));
-    }
-    let is_stalled = state["phase"] == "Staged" && !state["stallTime"].is_null();
-    if loses_stages
-        && is_stalled
-        && stamp::hashes(key, object).iter().filter(|it| it.0 != "rollout").eq(&new.spec)
-    {
-        return Err("its rollout has stalled, and without spec.rollout the failing change would reach all Targets: revert or correct that change".to_owned());
-    }
     orders::set(applied, merged);
-    Ok(())
 }
 
 /// Returns the orders that git last gave to a Release without a stamp. Where a command has written since, git counts as unchanged.

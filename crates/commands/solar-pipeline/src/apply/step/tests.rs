@@ -117,17 +117,41 @@ fn a_copy_under_another_name_has_no_stamp() {
 }
 
 #[test]
-fn a_stalled_change_only_loses_its_stages_together_with_a_correction() {
+fn an_unfinished_change_only_loses_its_stages_together_with_a_correction() {
     let mut object = stored(MANAGER, "values: {a: 1}, rollout: {gate: Rendered}", "");
-    for (status, git, is_refused) in [("stallTime: t", 1, true), ("stallTime: t", 2, false), ("", 1, false)] {
-        object["status"]["rollout"] = yaml(&format!("phase: Staged, {status}"));
-        let step = decide(
-            &manifest(&format!("values: {{a: {git}}}")),
-            Some(&object),
-            &set("apps"),
-            &Flags::default(),
-        );
-        assert_eq!(step.is_err(), is_refused, "{status} {git}");
+    for (status, git, expected) in [
+        ("phase: Staged, stallTime: t", "values: {a: 1}", Some("has stalled")),
+        ("phase: Staged, stallTime: t", "values: {a: 1}, priority: 1", Some("has stalled")),
+        ("phase: Staged, stallTime: t", "values: {a: 2}", None),
+        ("phase: Staged", "values: {a: 1}", Some("is not complete")),
+        ("phase: Staged", "values: {a: 1}, rollout: {}", None),
+        ("phase: Staged, withdrawn: [{revision: r2}]", "values: {a: 1}", None),
+        ("phase: Complete", "values: {a: 1}", None),
+    ] {
+        object["status"]["rollout"] = yaml(&format!("revision: r2, {status}"));
+        let refusal = decide(&manifest(git), Some(&object), &set("apps"), &Flags::default()).err();
+        let cause = refusal.as_deref().and_then(|it| it.strip_prefix("its rollout ")?.split(',').next());
+        assert_eq!(cause, expected, "{status} {git}");
+    }
+}
+
+#[test]
+fn no_commit_ends_a_pause_together_with_the_stages() {
+    let stages = "stages: [{name: a, targetSelector: {matchLabels: {ring: a}}}]";
+    for (patch, git, expected) in [
+        ("", "", Some("spec.rollout")),
+        ("", "values: {a: 2}", Some("spec.rollout")),
+        ("", "rollout: {undoAfter: 5m}", Some("its stages")),
+        ("", "rollout: {paused: false, stages: [{name: all}]}", Some("its canary")),
+        ("", "rollout: {paused: true}", None),
+        ("", &format!("rollout: {{{stages}}}"), None),
+        ("", &format!("rollout: {{paused: false, {stages}}}"), None),
+        ("rollout: {paused: false}", "", None),
+    ] {
+        let object = stored(MANAGER, &format!("rollout: {{paused: true, {stages}}}"), patch);
+        let refusal = decide(&manifest(git), Some(&object), &set("apps"), &Flags::default()).err();
+        let lost = refusal.as_deref().and_then(|it| it.split_once("without ")?.1.split(" a waiting").next());
+        assert_eq!(lost, expected, "{patch} {git}");
     }
 }
 
