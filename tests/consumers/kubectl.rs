@@ -442,7 +442,7 @@ fn the_examples_of_dev_cause_no_complaints_and_behave_as_the_readme_shows() {
         |arguments: &str| dev.succeeds(&format!("'{}' {arguments}", env!("CARGO_BIN_EXE_solar-controller")));
     solar("status --check");
     // These are about a production installation, which `dev` is not.
-    solar("doctor --skip controller,stages,signing,alerts");
+    solar("doctor --skip controller,stages,signing,alerts,keys");
     let spec = dev.ok(&["get", "release", APPLICATION, "-n", "fleet", "-o", "jsonpath={.spec}"]);
     let spec: Value = serde_json::from_str(&spec).unwrap();
     assert!(spec["chart"].is_object() && spec["targetSelector"].is_object(), "{spec}");

@@ -1,6 +1,7 @@
 //! The accounts of agents, and reports on a server that tracks the time of writes. Both need kube-apiserver.
 
 mod connect;
+mod logins;
 mod upgrades;
 
 use std::path::{Path, PathBuf};
@@ -297,6 +298,8 @@ fn connect_installs_an_agent_that_reports_and_renews_its_token_until_it_is_revok
     cluster.until("the token is renewed", None, || stored() != due);
     let (renewed, file) = (stored(), save("renewed", &stored()));
     assert_eq!(refusal(&file, "get target new"), None);
+    let has_key = || cluster.get(&core("secrets/solar-agent")).unwrap()["data"]["identity"].is_string();
+    assert!(has_key(), "the renewal has removed the key");
     assert!(refusal(&of_pod, "get secret other").unwrap().contains("orbidden"));
 
     let (is_ok, said) = connect("new", &[]);

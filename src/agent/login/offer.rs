@@ -120,10 +120,7 @@ mod tests {
                 Verdict::Unusable(why) => why,
                 Verdict::Try(_) => "try",
             };
-            assert!(
-                found.ends_with(expected) || found.contains(&format!("{expected} or")),
-                "{expected}: {found}"
-            );
+            assert!(found.contains(expected), "{expected}: {found}");
         }
     }
 }

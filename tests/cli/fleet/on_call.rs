@@ -278,7 +278,7 @@ fn doctor_lists_what_is_missing_until_it_is_corrected_or_skipped() {
     grant["spec"]["limits"] = json!({});
     fleet.server.install(grant).unwrap();
     let no_flux = json!({ "name": "bootstrap", "state": "Failed", "message": "Flux is not installed, or is older than 2.6" });
-    let skipped = ["--skip", "controller,signing", "--skip", "alerts"];
+    let skipped = ["--skip", "controller,signing", "--skip", "alerts,keys"];
     for (mut report, expected) in [
         (json!({}), &["agents"][..]),
         (
@@ -307,7 +307,11 @@ fn doctor_names_an_absent_crd_and_what_it_may_not_read() {
     let fleet = fleet_with(&[]);
     fleet.forbid(forbidden().resource("targetreports"));
     let (_, report) = doctor(&fleet, &[]);
-    assert_eq!(checks(&report["notChecked"]), ["memory", "flux", "agents", "reports", "pulls"], "{report:#}");
+    assert_eq!(
+        checks(&report["notChecked"]),
+        ["memory", "flux", "agents", "reports", "pulls", "keys"],
+        "{report:#}"
+    );
     fleet.forbid(forbidden());
     let ran = fleet.run(&["doctor"]);
     assert!(!ran.status.success() && text(&ran.stderr).contains("--namespace"), "{ran:?}");

@@ -177,6 +177,62 @@ fn doctor_names_the_versions_of_the_agents_that_run() {
 }
 
 #[test]
+fn doctor_names_the_clusters_with_an_agent_whose_chart_lacks_its_key() {
+    let fleet = Fleet::new(&[]);
+    for (name, recorded, report) in [
+        ("recorded", Some("a"), json!({ "reporter": "a", "agentKey": "a" })),
+        ("remembered", Some("a"), json!({ "reporter": "a" })),
+        ("carried", None, json!({})),
+        ("older-agent", None, json!({ "reporter": "a" })),
+        ("other-key", Some("a"), json!({ "reporter": "a", "agentKey": "b" })),
+        ("suspended", None, json!({ "reporter": "a", "agentKey": "a" })),
+    ] {
+        cluster(&fleet, name, "UpToDate", report);
+        let mut target = fleet.server.get_object("Target", "fleet", name).unwrap();
+        target["metadata"]["resourceVersion"].take();
+        target["status"]["agentKey"] = json!(recorded);
+        fleet.server.install(target).unwrap();
+    }
+    let finding = entry(&json_of(&fleet, "doctor"), "findings", "keys").unwrap();
+    assert_eq!(finding["objects"], json!(["fleet/older-agent", "fleet/other-key", "fleet/suspended"]));
+}
+
+#[test]
+fn status_names_an_ignored_login_and_what_a_deleted_target_has_left() {
+    let fleet = Fleet::new(&[]);
+    cluster(&fleet, "edge-1", "UpToDate", json!({ "reporter": "a", "ignoredLogin": "it is damaged" }));
+    cluster(&fleet, "edge-2", "UpToDate", json!({ "reporter": "a" }));
+    let now = Clock::machine().wall();
+    fleet.install("TargetReport", "retired", json!({ "observedAt": now, "reporter": "a" }), json!({}));
+    fleet.install("TargetReport", "site", json!({ "observedAt": now }), json!({}));
+    let found = || {
+        let findings = json_of(&fleet, "status")["findings"].take();
+        let parts = |it: &Value| json!([it["message"], it["targets"], it["advice"]["command"]]);
+        findings.as_array().unwrap().iter().map(parts).collect::<Value>()
+    };
+    let expected = json!([
+        [
+            "The agent ignores it, and keeps its present login: it is damaged",
+            ["fleet/edge-1"],
+            "solar-controller recover"
+        ],
+        [
+            "Target fleet/retired is gone, but its report remains, and so may the account fleet/solar-agent-retired with its tokens",
+            [],
+            "solar-controller agent-account fleet/retired --revoke",
+        ],
+        [
+            "Target fleet/site is gone, but its report remains",
+            [],
+            "solar-controller agent-account fleet/site --revoke"
+        ],
+    ]);
+    assert_eq!(found(), expected);
+    fleet.forbid(forbidden().resource("targets"));
+    assert!(!text(&fleet.run(&["status"]).stdout).contains("is gone"));
+}
+
+#[test]
 fn doctor_only_passes_alerts_if_a_prometheus_selects_the_rules_and_the_monitor() {
     let (fleet, group) = (Fleet::new(&[]), "monitoring.coreos.com");
     for (kind, plural) in [

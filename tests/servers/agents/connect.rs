@@ -6,15 +6,16 @@ use super::upgrades::{assert_says, run};
 use super::*;
 
 const AGENT: &str = "/apis/apps/v1/namespaces/flux-system/deployments/solar-agent";
-const SOURCE: &str = "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/ocirepositories/bootstrap";
-const FLEET: &str = "/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet";
+pub(super) const SOURCE: &str =
+    "/apis/source.toolkit.fluxcd.io/v1/namespaces/flux-system/ocirepositories/bootstrap";
+pub(super) const FLEET: &str = "/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet";
 const PULL_SECRET: &str = "/api/v1/namespaces/flux-system/secrets/charts-pull";
 
-struct Site(TestCluster);
+pub(super) struct Site(pub TestCluster);
 
 impl Site {
     /// Starts a server with a Deployment of the controller, and a Registry whose pull Secret is for `pull_user`.
-    fn start(case: &str, pull_user: &str) -> Option<Self> {
+    pub fn start(case: &str, pull_user: &str) -> Option<Self> {
         test_bed::tool("kubectl")?;
         let site = Self(TestCluster::without_crds(ServerKind::Real, case)?);
         site.0.install_crds();
@@ -39,7 +40,7 @@ impl Site {
         Some(site)
     }
 
-    fn kubectl(&self, arguments: &str) -> String {
+    pub fn kubectl(&self, arguments: &str) -> String {
         let (is_ok, said) = run(&self.0, test_bed::tool("kubectl").unwrap(), arguments);
         assert!(is_ok, "{arguments}: {said}");
         said
@@ -52,13 +53,13 @@ impl Site {
         ));
     }
 
-    fn solar(&self, arguments: &str) -> (bool, String) {
+    pub fn solar(&self, arguments: &str) -> (bool, String) {
         let (is_ok, said) = run(&self.0, test_support::program::path(), arguments);
         assert!(!said.contains("hunter2"), "{arguments} has printed a password");
         (is_ok, said)
     }
 
-    fn connect(&self, flags: &str) -> (bool, String) {
+    pub fn connect(&self, flags: &str) -> (bool, String) {
         self.solar(&format!(
             "connect fleet/edge --cluster-kubeconfig {} {flags}",
             self.0.path("kubeconfig").display()
@@ -66,7 +67,7 @@ impl Site {
     }
 
     /// Runs `connect` up to its wait for the agent, which has no node here. Returns its messages.
-    fn apply(&self, flags: &str) -> String {
+    pub fn apply(&self, flags: &str) -> String {
         let (_, said) = self.connect(&format!("--timeout=1s {flags}"));
         assert!(said.contains("Everything is applied"), "{said}");
         said
