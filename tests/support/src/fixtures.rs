@@ -13,8 +13,8 @@ use serde_json::{Value, json};
 pub const HOST: &str = "charts.test";
 
 /// The folders with the same fleet from each earlier template. They are named like the namespace of their objects.
-pub const FLEETS: [&str; 6] =
-    ["template-1", "template-2", "template-3", "template-4", "template-5", "template-6"];
+pub const FLEETS: [&str; 7] =
+    ["template-1", "template-2", "template-3", "template-4", "template-5", "template-6", "template-7"];
 
 /// How much of the old objects the API server has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

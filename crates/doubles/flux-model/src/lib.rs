@@ -12,7 +12,7 @@
 //! - An uninstall leaves the kinds that the last Helm revision has kept, and an installation with the same names adopts them.
 //! - An upgrade replaces the CRDs in `crds`, unless the workload has returned to a chart that it has had before.
 //!
-//! The model does not run Helm. It reads Chart.yaml and values.yaml, and knows what the templates of versions 1 to 7 make
+//! The model does not run Helm. It reads Chart.yaml and values.yaml, and knows what the templates of versions 1 to 8 make
 //! of them. It shares no code with the renderer, so that it can find the renderer's mistakes. It has no I/O and no clock,
 //! and therefore no drift correction. Values always arrive as written, although templates 1 and 2 lost some. It knows no
 //! objects, so it leaves out hooks, tests, Namespaces, ownership and `valuesFrom`.

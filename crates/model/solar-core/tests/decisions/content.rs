@@ -33,7 +33,7 @@ fn config() -> api::ReleaseConfig {
 #[test]
 fn cached_objects_and_configuration_have_the_same_hash() {
     let config = config();
-    let expected = "d835f5e5a847aa440092f8c44170b678626966ebefa34adf29d8823b302333fa";
+    let expected = "5f96819ed21c66dd68cff79e4091337d91237d8adb4cfaa1492da80b131e24af";
     assert_eq!(content::of_release(&config).to_hex(), expected);
     let secrets = BTreeMap::from([(
         "ghcr.io/charts/web".into(),
@@ -60,7 +60,7 @@ fn a_release_without_values_namespace_or_secret_has_the_hash_of_their_absence() 
     for resource in config.input.resources.values_mut() {
         resource.pull_secret_name = None;
     }
-    let expected = "49baa471c1e073779f2273d197a4093945ac8676641fe8defdae2082d8285815";
+    let expected = "5bad00cab7af46fdd490aae9b148e0f1be365fb6e967eebc4a256d22e47a6c7e";
     assert_eq!(content::of_release(&config).to_hex(), expected);
 }
 
@@ -135,7 +135,7 @@ fn a_bootstrap_input_is_hashed_by_release_and_userdata() {
         &api::ChartRecord::default(),
         PayloadHash::of_object(None),
     );
-    assert_eq!(hash.to_hex(), "5db29270767a04d8596504b9381c2cd9c9ce3da080684a81642d6664543be245");
+    assert_eq!(hash.to_hex(), "89d7a3007d7021e22bb6f7337ad7c9c800e177dde6c4cd483b3612d7033633a0");
     let mut task = support::bootstrap_task_spec();
     task.bootstrap.as_mut().unwrap().input.releases = releases;
     assert_eq!(content::of_task(&task), hash);
@@ -165,7 +165,7 @@ fn a_release_tag_with_a_content_hash_must_fit_its_content() {
     task.release = Some(config());
     task.bootstrap = None;
     for (tag, fits) in
-        [("v0.0.1-d835f5e5", true), ("v0.0.9-d835f5e5", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
+        [("v0.0.1-5f96819e", true), ("v0.0.9-5f96819e", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
     {
         task.tag = tag.into();
         assert_eq!(content::tag_matches_content(&task), fits, "{tag}");

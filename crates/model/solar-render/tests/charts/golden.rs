@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use solar_api::ChartRecord;
 use solar_core::charts::content::TEMPLATE_VERSION;
 use solar_core::naming::hash::sha256_hex;
 use solar_render::{
-    ReleaseContent, RenderedChart, TargetKeys, read_bootstrap, read_release, render_bootstrap, render_release,
+    ReleaseContent, RenderedChart, TargetKeys, read_bootstrap, read_record, read_release, record_of_manifest,
+    render_bootstrap, render_release,
 };
 use test_bed::charts;
 
@@ -88,7 +90,33 @@ fn a_release_chart_with_the_least_input_keeps_its_bytes() {
 
 #[test]
 fn a_bootstrap_chart_keeps_its_bytes() {
-    assert_golden("bootstrap", &render_bootstrap(&charts::bootstrap()).expect("a chart"));
+    let mut config = charts::bootstrap();
+    config.input.record = record();
+    assert_golden("bootstrap", &render_bootstrap(&config).expect("a chart"));
+}
+
+fn record() -> ChartRecord {
+    let record = serde_json::json!({
+        "writer": "b", "replaced": ["a"], "hadReported": true, "agentKey": "x25519:a+/=", "login": "v1:\"#{{\\",
+        "revokedAt": "2026-01-02T03:04:05Z",
+    });
+    serde_json::from_value(record).expect("a record")
+}
+
+#[test]
+fn the_package_and_the_manifest_have_the_same_record() {
+    for record in [record(), ChartRecord::default()] {
+        let mut config = charts::bootstrap();
+        config.input.record = record.clone();
+        let chart = render_bootstrap(&config).expect("a chart");
+        let manifest = serde_json::json!({ "annotations": chart.annotations }).to_string();
+        assert_eq!(read_record(&chart.tgz).expect("a record").record, record);
+        assert_eq!(record_of_manifest(manifest.as_bytes()), Some(record));
+    }
+    for damaged in ["{", r#"{"hadReported":"yes"}"#, r#"{"agentKey":"two words"}"#, r#"{"writer":""}"#] {
+        let manifest = serde_json::json!({ "annotations": { "solar.opendefense.cloud/record": damaged } });
+        assert_eq!(record_of_manifest(manifest.to_string().as_bytes()), None, "{damaged}");
+    }
 }
 
 #[test]
