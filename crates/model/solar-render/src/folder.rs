@@ -198,7 +198,8 @@ pub fn package(metadata: JsonObject, mut files: Files) -> Result<Package, Render
 }
 
 fn is_of_manifests(files: &Files) -> bool {
-    [TEMPLATE, FLUX_TEMPLATE, secrets::TEMPLATE, checksums::TEMPLATE].iter().any(|it| has_template(files, it))
+    secrets::is_wrapped(files)
+        || [TEMPLATE, FLUX_TEMPLATE, checksums::TEMPLATE].iter().any(|it| has_template(files, it))
 }
 
 fn has_template(files: &Files, template: &str) -> bool {
@@ -246,7 +247,7 @@ fn package_unchanged(mut metadata: JsonObject, files: &mut Files) -> Result<Pack
     let tgz =
         package::pack(&name, files).map_err(|error| RenderError(format!("it cannot be packed: {error}")))?;
     let config = Value::from(metadata).to_string().into_bytes();
-    let has_encrypted_secrets = has_template(files, secrets::TEMPLATE);
+    let has_encrypted_secrets = secrets::is_wrapped(files);
     Ok(Package { name, version, tgz, config, size_warning, has_encrypted_secrets })
 }
 

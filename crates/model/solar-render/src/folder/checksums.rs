@@ -22,7 +22,12 @@ pub fn add_checksums(files: &mut Files) {
         return;
     }
     // It must see the encrypted Secrets before they become Kustomizations.
-    let path = if files.contains_key(secrets::INNER_PATH) { secrets::INNER_PATH } else { TEMPLATE_PATH };
+    let path = if secrets::is_wrapped(files) {
+        files.insert(TEMPLATE_PATH.to_owned(), secrets::WITH_COPIES.as_bytes().to_vec());
+        secrets::INNER_PATH
+    } else {
+        TEMPLATE_PATH
+    };
     let inner = files.insert(path.to_owned(), TEMPLATE.as_bytes().to_vec());
     files.insert(INNER_PATH.to_owned(), inner.unwrap_or_default());
 }

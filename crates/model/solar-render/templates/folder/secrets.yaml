@@ -2,9 +2,6 @@
 Prints the objects of `_objects.tpl`, with a Kustomization of Flux in place of each encrypted Secret. Its patch replaces the stub in
 this chart with the ciphertext, so a new password changes the Kustomization, and Helm waits until Flux has decrypted it.
 
-The mark of a copy for Pods is the name of its original. All its versions share one Kustomization, so Flux only deletes the earlier
-copy once it has decrypted the next one.
-
 The release chart passes the value `solar`.
 */ -}}
 {{- $mark := "x-solar-encrypted" }}
@@ -16,16 +13,14 @@ The release chart passes the value `solar`.
 ---
 {{- if hasKey $secret $mark }}
 {{- $solar := required "The chart has encrypted Secrets: set spec.decryption in its Release" $.Values.solar }}
-{{- $original := get $secret $mark }}
-{{- $isCopy := kindIs "string" $original }}
 {{- $_ := unset $secret $mark }}
 {{- $_ := set $secret.metadata "namespace" ($secret.metadata.namespace | default $.Release.Namespace) }}
-{{- $id := print $secret.metadata.namespace "." (ternary $original $secret.metadata.name $isCopy) }}
+{{- $id := print $secret.metadata.namespace "." $secret.metadata.name }}
 {{- $isKept := eq (get ($secret.metadata.annotations | default dict) "helm.sh/resource-policy") "keep" }}
 apiVersion: kustomize.toolkit.fluxcd.io/v1
 kind: Kustomization
 metadata:
-  name: {{ printf "%s-%s" (trunc 52 $id | trimAll "-.") (print $id (ternary "/copy" "" $isCopy) | sha256sum | trunc 10) | toJson }}
+  name: {{ printf "%s-%s" (trunc 52 $id | trimAll "-.") (sha256sum $id | trunc 10) | toJson }}
   namespace: {{ toJson $solar.namespace }}
   annotations:
     solar.opendefense.cloud/decrypts: {{ print $secret.metadata.namespace "/" $secret.metadata.name | toJson }}
