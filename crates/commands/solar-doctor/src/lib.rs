@@ -10,3 +10,4 @@ pub mod objects;
 mod offline;
 pub mod pulls;
 pub mod read;
+mod suspensions;

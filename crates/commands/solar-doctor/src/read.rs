@@ -15,7 +15,7 @@ use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Problem, Raw, Source};
 
 use super::checks::{Controller, Facts};
-use super::monitoring;
+use super::{monitoring, suspensions};
 
 const KINDS: [&str; 6] =
     ["Target", "TargetReport", "Release", "ReleaseBinding", "ReferenceGrant", "Registry"];
@@ -31,9 +31,13 @@ pub async fn facts(
     now: Timestamp,
 ) -> Result<Facts, String> {
     let (source, without_defaults) = (Source::new(client.clone(), namespace), RefCell::new(Vec::new()));
-    let applied_namespaces = RefCell::new(BTreeSet::new());
-    // The cache only has the effects of `spec.defaults` and not all labels, so these facts are noted while the Releases are listed.
+    let (applied_namespaces, suspended_outside_git) =
+        (RefCell::new(BTreeSet::new()), RefCell::new(Vec::new()));
+    // The cache only has the effects of `spec.defaults` and not all metadata, so these facts are noted while the objects are listed.
     let note = |kind, raw: &Raw| {
+        if kind == "Target" && raw.parse().is_ok_and(|it| suspensions::is_outside_git(&it)) {
+            suspended_outside_git.borrow_mut().push(raw.name());
+        }
         let Some(Ok(release)) = (kind == "Release").then(|| raw.parse::<solar_api::Release>()) else {
             return;
         };
@@ -77,6 +81,7 @@ pub async fn facts(
         snapshot: source.into_snapshot(),
         without_defaults: without_defaults.into_inner(),
         applied_namespaces: applied_namespaces.into_inner(),
+        suspended_outside_git: suspended_outside_git.into_inner(),
         controllers,
         reads_crds,
         monitoring,
