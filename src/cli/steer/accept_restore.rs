@@ -1,4 +1,4 @@
-//! `solar-controller accept-restore`: lets Releases from a backup replace the later workloads that their Targets hold.
+//! `solar-controller accept-restore`: lets Releases replace the workloads that their Targets hold after a restore or a rebuild.
 
 use std::collections::BTreeMap;
 

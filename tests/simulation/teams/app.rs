@@ -100,6 +100,8 @@ pub struct App {
     pub is_built: bool,
     /// Whether it has `defaults: Safe`.
     pub is_safe: bool,
+    /// Whether the stage after its canary needs an approval, if it has stages.
+    pub needs_approval: bool,
     /// The second from which on `helm.keep` has volume claims.
     pub keeps_claims_since: Option<u64>,
     /// What it has in addition if it follows a range. Then `version` is that range.
@@ -127,6 +129,7 @@ impl App {
             is_copied: false,
             is_built: false,
             is_safe: false,
+            needs_approval: false,
             keeps_claims_since: None,
             following: None,
         }
@@ -227,7 +230,10 @@ impl App {
                 }
             }
             CART => {
-                let stages = json!([{ "name": "canary", "targetSelector": canary, "soak": "10s" }]);
+                let mut stages = vec![json!({ "name": "canary", "targetSelector": canary, "soak": "10s" })];
+                stages.extend(
+                    self.needs_approval.then(|| json!({ "name": "production", "approval": "Manual" })),
+                );
                 spec["rollout"] = json!({ "firstInstall": "Staged", "undoAfter": "1m", "stages": stages });
             }
             DATABASE => spec["decryption"] = json!({ "secretRef": { "name": "sops-keys" } }),

@@ -188,6 +188,22 @@ impl World {
         }
     }
 
+    /// The last commit may have come with a rebuild, or before it. Only then is it no edit that ends a hold.
+    pub async fn accept_unedited(&mut self) {
+        let is_unedited = |(release, site): &(String, &Site)| {
+            let (team, name) = release.split_once('/').unwrap();
+            let release = self.sim.server.get_object("Release", team, name).unwrap_or_default();
+            let target = self.sim.server.get_object("Target", "fleet", site.name).unwrap_or_default();
+            let content = &release["status"]["changes"]["content"];
+            content["initial"] == true
+                || content["time"].as_str() < target["metadata"]["creationTimestamp"].as_str()
+        };
+        let held = self.held_after_restore().into_iter().filter(is_unedited);
+        for release in held.map(|it| it.0).collect::<BTreeSet<_>>() {
+            self.accept_restore(&release).await;
+        }
+    }
+
     async fn accept_restore(&mut self, release: &str) {
         if let Some(recovery) = &mut self.recovery {
             recovery.accepted.insert(chart_of(release).to_owned());

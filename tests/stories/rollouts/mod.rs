@@ -6,6 +6,7 @@ mod evidence;
 mod offline;
 mod plan;
 mod predictions;
+mod rebuild;
 mod recovery;
 mod totals;
 mod values;

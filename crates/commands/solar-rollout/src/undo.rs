@@ -233,7 +233,7 @@ impl Subject<'_> {
             let undone = &state.revision;
             let effect = format!(
                 "Revision {undone} is withdrawn, and reaches no further Target. No revision has been stable, so the Targets \
-                 that have it keep it: unbind them to uninstall it."
+                 that have it keep it: to repair them, revert the commit or correct the Release."
             );
             return Ok(Edit::new([self.request(Action::Undo, undone, None, Vec::new())], effect));
         }

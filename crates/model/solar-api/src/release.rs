@@ -261,6 +261,9 @@ pub struct LastChange {
     /// Identifies what the part is now.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub hash: String,
+    /// Whether the change is the creation of the Release.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub initial: bool,
     /// When the controller saw the change. Absent if it has seen none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]

@@ -384,10 +384,14 @@ pub struct BootstrapRelease {
     /// Identifies its values and settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings_hash: Option<String>,
-    /// When the Target was restored to a state from before this entry. The restored Release does not replace it.
+    /// When the Target was restored to a state from before this entry, or took it over. A Release from before that time does not
+    /// replace it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub ahead_since: Option<Time>,
+    /// Whether the workload still has the content that a Target found in the chart of another management cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub taken_over: bool,
     /// The versions that were withdrawn from this workload. A Release that continues it does not choose them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn_versions: Vec<crate::WithdrawnVersion>,

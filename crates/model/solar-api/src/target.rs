@@ -122,6 +122,10 @@ pub struct TargetStatus {
     /// The restores that the Target has noticed. Until they are over, removals wait for a confirmation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restores: Vec<NoticedRestore>,
+    /// Set while the chart of an earlier management cluster lacks a Release that was bound up to this time. The Target holds it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub takeover_time: Option<Time>,
     /// The unique names of the Releases that had Deployments, StatefulSets or DaemonSets before their last change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with_workloads: Vec<String>,
@@ -172,4 +176,10 @@ pub struct HeldRelease {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub until: Option<Time>,
+    /// With the reason `Restored`: what the cluster runs, in a few words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub running: Option<String>,
+    /// With the reason `Restored`: what the Release would install instead.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wanted: Option<String>,
 }

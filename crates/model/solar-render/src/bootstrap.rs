@@ -23,7 +23,7 @@ const TEMPLATES: [(&str, &str); 6] = [
 ];
 
 /// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
-const SETTINGS: [&str; 16] = [
+const SETTINGS: [&str; 17] = [
     "aheadSince",
     "borrowedLabels",
     "chart",
@@ -37,6 +37,7 @@ const SETTINGS: [&str; 16] = [
     "namespaceLabels",
     "removal",
     "settingsHash",
+    "takenOver",
     "targetValues",
     "versionHash",
     "withdrawnVersions",

@@ -90,6 +90,7 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
                     "dependsOn",
                     "chart",
                     "aheadSince",
+                    "takenOver",
                     "keptKinds",
                     "keepIsPending",
                     "settingsHash",

@@ -179,7 +179,7 @@ fn withdrawn_versions() -> Value {
 }
 
 fn last_change() -> Value {
-    json!({ "hash": "0a1b2c3d", "time": "2026-01-02T03:04:05Z" })
+    json!({ "hash": "0a1b2c3d", "initial": true, "time": "2026-01-02T03:04:05Z" })
 }
 
 fn chart_source() -> Value {
@@ -262,7 +262,7 @@ fn bootstrap_input() -> Value {
     release["settingsHash"] = json!("0a1b2c3d");
     release["versionHash"] = json!("0a1b2c3d");
     (release["keptKinds"], release["keepIsPending"]) = (json!(["Namespace"]), json!(true));
-    release["aheadSince"] = json!("2026-01-02T03:04:05Z");
+    (release["aheadSince"], release["takenOver"]) = (json!("2026-01-02T03:04:05Z"), json!(true));
     let removed = json!([{
         "name": "db", "release": "default/db", "identity": "db/release-db", "afterVersion": 2,
         "time": "2026-01-02T03:04:05Z", "confirmed": true, "inherited": true, "keep": true, "aheadSince": "2026-01-02T03:04:05Z",
@@ -519,7 +519,8 @@ fn rendering() -> Vec<Full> {
                 "bootstrapVersion": 3,
                 "chartURL": "oci://h/a/b:v0.0.3",
                 "certificates": { "first.crt": "PEM" },
-                "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db" }],
+                "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db", "running": "a", "wanted": "b" }],
+                "takeoverTime": "2026-01-02T03:04:05Z",
                 "restores": [{ "namespace": "default", "name": "last-night", "time": "2026-01-02T03:04:05Z", "over": true }],
                 "withWorkloads": ["web"], "withObjects": ["crds"], "writer": "b", "agentKey": "key", "hadReported": true,
                 "observedGeneration": 1,

@@ -85,15 +85,22 @@ impl ReleaseContent<'_> {
     /// Returns the content hash. It equals that of [`of_release`] for the configuration made from this input.
     pub fn hash(&self) -> PayloadHash {
         static HASHES: Memo<KeptContent, PayloadHash> = Memo::new();
-        let compute = || {
-            let secrets = self.pull_secrets.iter().map(|(address, pull)| (address.to_string(), pull.clone()));
-            self.hash_with(by_host(secrets.collect()).into_iter())
-        };
+        let compute = || self.hash_for(TEMPLATE_VERSION);
         let hint = (self.chart, self.resources, self.values, self.settings);
         HASHES.of_borrowed(hint, |known| known.content() == *self, compute, |_| KeptContent::of(self))
     }
 
-    fn hash_with(&self, secrets: impl Iterator<Item = (String, Option<PullAccess>)>) -> PayloadHash {
+    /// Returns the content hash for the version `template` of the templates.
+    pub(crate) fn hash_for(&self, template: u32) -> PayloadHash {
+        let secrets = self.pull_secrets.iter().map(|(address, pull)| (address.to_string(), pull.clone()));
+        self.hash_with(template, by_host(secrets.collect()).into_iter())
+    }
+
+    fn hash_with(
+        &self,
+        template: u32,
+        secrets: impl Iterator<Item = (String, Option<PullAccess>)>,
+    ) -> PayloadHash {
         // No `..` here and below: a new field must be hashed, or be ignored by name.
         let Self {
             chart,
@@ -107,7 +114,7 @@ impl ReleaseContent<'_> {
         } = self;
         let api::Entrypoint { type_, resource_name } = entrypoint;
         let mut lines = Lines::default();
-        lines.text("release", &TEMPLATE_VERSION.to_string());
+        lines.text("release", &template.to_string());
         lines.text("chart", &quoted(chart));
         lines.text("component", &quoted(component));
         lines.text("entrypoint", type_.as_str());
@@ -142,7 +149,7 @@ pub fn of_release(config: &api::ReleaseConfig) -> PayloadHash {
         settings: (!settings.is_empty()).then(|| PayloadHash::of(settings)),
         pull_secrets: &BTreeMap::new(),
     };
-    content.hash_with(secrets_of(resources).into_iter())
+    content.hash_with(TEMPLATE_VERSION, secrets_of(resources).into_iter())
 }
 
 /// Pull secrets, each with a host or the address of a repository.

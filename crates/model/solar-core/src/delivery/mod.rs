@@ -14,5 +14,5 @@ mod state;
 mod workload;
 
 pub use content::Content;
-pub use state::{Baseline, Checks, Contact, Count, Delivery, Evidence, Facts, Pushed, Seen, State};
+pub use state::{Baseline, Checks, Contact, Count, Delivery, Evidence, Facts, Finding, Pushed, Seen, State};
 pub use workload::WorkloadState;

@@ -25,6 +25,37 @@ struct Parts {
     acceptance: Option<String>,
 }
 
+/// When a Release was created and its parts were last changed, in seconds since 1970.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Changes {
+    /// `None` if it comes from a backup, or was accepted since.
+    pub(crate) creation: Option<i64>,
+    pub(crate) content: Option<i64>,
+    pub(crate) version: Option<i64>,
+    pub(crate) acceptance: Option<i64>,
+}
+
+impl Changes {
+    /// Returns whether a person has edited or accepted the Release at `time` or later.
+    pub(crate) fn is_decided_since(self, time: i64) -> bool {
+        self.content.max(self.acceptance) >= Some(time)
+    }
+}
+
+impl From<ReleaseChanges> for Changes {
+    fn from(ReleaseChanges { content, version, acceptance }: ReleaseChanges) -> Self {
+        let time = |it: &LastChange, initial: bool| {
+            it.time.as_ref().filter(|_| it.initial == initial).map(|time| time.0.as_second())
+        };
+        Self {
+            creation: time(&acceptance, true),
+            content: time(&content, false),
+            version: time(&version, false),
+            acceptance: time(&acceptance, false),
+        }
+    }
+}
+
 /// Returns `status.changes`, including the changes that the status still lacks.
 pub(crate) fn of(cache: &Cache, release: &CachedRelease, now: Timestamp) -> ReleaseChanges {
     let (status, content) = (release.status.get(), &release.content);
@@ -70,6 +101,7 @@ fn next(stored: Result<ReleaseChanges, Unrecorded>, parts: Parts, now: Timestamp
         Err(unrecorded) => {
             let first = |hash: Option<String>, is_change: bool| LastChange {
                 hash: hash.unwrap_or_default(),
+                initial: is_change && unrecorded == Unrecorded::New,
                 time: now.clone().filter(|_| is_change),
             };
             return ReleaseChanges {
@@ -80,14 +112,14 @@ fn next(stored: Result<ReleaseChanges, Unrecorded>, parts: Parts, now: Timestamp
         }
     };
     let follow = |last: LastChange, hash: Option<String>| match hash {
-        Some(hash) if hash != last.hash => LastChange { hash, time: now.clone() },
+        Some(hash) if hash != last.hash => LastChange { hash, initial: false, time: now.clone() },
         _ => last,
     };
     ReleaseChanges {
         content: follow(stored.content, Some(parts.content)),
         // The ComponentVersion may be restored after its Release.
         version: if stored.version.hash.is_empty() {
-            LastChange { hash: parts.version.unwrap_or_default(), time: None }
+            LastChange { hash: parts.version.unwrap_or_default(), ..LastChange::default() }
         } else {
             follow(stored.version, parts.version)
         },
@@ -109,23 +141,26 @@ mod tests {
     fn only_what_a_controller_has_seen_change_gets_a_time() {
         use Unrecorded::{Edited, New, Unchanged};
         for (unrecorded, states, expected) in [
-            (New, "aa-", [Some(0), None, Some(0)]),
-            (Edited, "aa-", [Some(0), None, None]),
-            (Unchanged, "aaa aaa", [None, None, None]),
-            (Unchanged, "a-- aa-", [None, None, None]),
-            (Unchanged, "aa- ba- ba-", [Some(1), None, None]),
-            (Unchanged, "aa- b-- bb-", [Some(1), Some(2), None]),
-            (Unchanged, "aa- a-- aa-", [None, None, None]),
-            (Unchanged, "aa- aaa aa-", [None, None, Some(1)]),
-            (Unchanged, "aaa aa- aaa", [None, None, None]),
+            (New, "aa-", [Some(0), None, None, None]),
+            // A manifest may still have the annotation of an earlier acceptance.
+            (New, "aaa aaa", [Some(0), None, None, None]),
+            (New, "aa- ba-", [Some(0), Some(1), None, None]),
+            (New, "aa- aaa", [None, None, None, Some(1)]),
+            (Edited, "aa-", [None, Some(0), None, None]),
+            (Unchanged, "aaa aaa", [None, None, None, None]),
+            (Unchanged, "a-- aa-", [None, None, None, None]),
+            (Unchanged, "aa- ba- ba-", [None, Some(1), None, None]),
+            (Unchanged, "aa- b-- bb-", [None, Some(1), Some(2), None]),
+            (Unchanged, "aa- a-- aa-", [None, None, None, None]),
+            (Unchanged, "aa- aaa aa-", [None, None, None, Some(1)]),
+            (Unchanged, "aaa aa- aaa", [None, None, None, None]),
         ] {
             let mut stored = Err(unrecorded);
             for (letters, second) in states.split(' ').zip(0..) {
                 stored = Ok(next(stored, parts(letters), Timestamp::from_second(second).unwrap()));
             }
-            let ReleaseChanges { content, version, acceptance } = stored.unwrap();
-            let found = [content, version, acceptance].map(|it| it.time.map(|it| it.0.as_second()));
-            assert_eq!(found, expected, "{unrecorded:?} {states}");
+            let Changes { creation, content, version, acceptance } = stored.unwrap().into();
+            assert_eq!([creation, content, version, acceptance], expected, "{unrecorded:?} {states}");
         }
     }
 }

@@ -153,17 +153,23 @@ impl InstalledRelease {
         }
     }
 
-    /// Returns when its Target was restored to a state from before it, in seconds since 1970.
+    /// Returns when its Target took it over, or was restored to a state from before it, in seconds since 1970.
     pub fn ahead_since(&self) -> Option<i64> {
         // Most entries need not be parsed.
         let entry = self.entry.contains("\"aheadSince\"").then(|| self.entry())?;
         entry.ahead_since.map(|time| time.0.as_second())
     }
 
-    /// Notes that its Target was restored at this time, to a state from before it.
-    pub(crate) fn set_ahead_since(&mut self, time: Timestamp) {
+    /// Returns whether it still has the content that a Target found in the chart of another management cluster.
+    pub(crate) fn is_taken_over(&self) -> bool {
+        // Most entries need not be parsed.
+        self.entry.contains("\"takenOver\"") && self.entry().taken_over
+    }
+
+    /// Notes that its Target has taken it over at this time, or else was restored to a state from before it.
+    pub(crate) fn set_ahead_since(&mut self, time: Timestamp, taken_over: bool) {
         let stored = serde_json::from_str(&self.entry).unwrap_or_default();
-        let entry = api::BootstrapRelease { ahead_since: Some(Time(time)), ..stored };
+        let entry = api::BootstrapRelease { ahead_since: Some(Time(time)), taken_over, ..stored };
         self.entry = serde_json::to_string(&entry).unwrap_or_default().into();
     }
 

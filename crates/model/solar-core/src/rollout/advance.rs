@@ -16,6 +16,7 @@ use super::records::{self, Failures};
 use super::remnants::held_for;
 use super::roster::Roster;
 use super::stages::Stages;
+use super::takeover::Findings;
 use super::tally::listed;
 use super::undone;
 use crate::delivery::State;
@@ -74,6 +75,7 @@ pub fn advance(
         stages,
         members,
         checks: &roster.open_checks,
+        findings: &roster.findings,
         failures,
         skipped,
         now,
@@ -111,6 +113,7 @@ pub(super) struct Run<'a> {
     pub members: &'a [Members],
     /// By stage, the checks that have not passed.
     pub checks: &'a [Vec<Open>],
+    pub findings: &'a Findings,
     /// By stage.
     pub records: Vec<StageRecord>,
     pub failures: &'a mut Failures,
@@ -308,6 +311,10 @@ impl Run<'_> {
         self.state.restore_time = None;
         if self.stages.are_removed {
             return self.without_gates();
+        }
+        self.await_decisions()?;
+        if self.runs_already() {
+            return Ok(());
         }
         self.review_trials();
         self.check_failures()?;

@@ -5,6 +5,7 @@
 //! | `revision` | the cached ReleaseRevisions, their names, and which ones to delete |
 //! | `stages`, `window` | `spec.rollout`, checked and parsed |
 //! | `first` | the first stable revision, from the charts that already run |
+//! | `takeover` | the first revision after a rebuild of the management cluster |
 //! | `begin` | what an edit or a request does to the status: new, withdrawn and stable revisions |
 //! | `blame` | the versions that are withdrawn with their revisions |
 //! | `excess`, `undone` | the messages about too many failures, and about a revision that was undone |
@@ -48,6 +49,7 @@ mod stages;
 mod stalls;
 mod stored;
 mod suspended;
+mod takeover;
 mod tally;
 #[cfg(test)]
 mod tests;

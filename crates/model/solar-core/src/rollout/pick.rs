@@ -175,6 +175,12 @@ impl CachedRollout {
             .then_some(time)
     }
 
+    /// Returns all that a [`Finding`](crate::delivery::Finding) depends on, or `None` if a revision is proven.
+    fn first_orders(&self) -> Option<(&str, &str, bool)> {
+        let state = self.state.as_ref().filter(|it| it.stable.is_empty() || it.unproven)?;
+        Some((&state.revision, &state.stable, withdrawal(state, &state.revision).is_some()))
+    }
+
     /// Returns all that the Targets act on.
     fn orders(&self) -> Option<impl PartialEq + use<'_>> {
         let state = self.state.as_ref()?;
@@ -241,8 +247,12 @@ pub(crate) fn wake_passed(
     }
     let handed = cache.handed.get(name).map(AsRef::as_ref);
     let bindings = cache.release_bindings.by(&IndexKey::Release(name.clone()));
+    let is_first = new.first_orders().is_some_and(|it| Some(it) != old.and_then(CachedRollout::first_orders));
     for target in bindings.filter_map(|binding| cache.targets.get(&binding.target)) {
-        let has = installed(cache, name, &target.meta.name).and_then(|it| it.revision.as_deref());
+        let entry = installed(cache, name, &target.meta.name);
+        let has = entry.and_then(|it| it.revision.as_deref());
+        // After a rebuild, a Target compares a first revision with its workload, whatever it picks.
+        let compares = is_first && entry.is_none_or(InstalledRelease::is_taken_over);
         let picked = new.pick_id(handed, target, has);
         let is_same = old.filter(|old| old.state.is_some()).is_some_and(|old| {
             let is_asked =
@@ -253,7 +263,7 @@ pub(crate) fn wake_passed(
                 && old.missed_window(cache, target, has) == new.missed_window(cache, target, has)
                 && is_proven(old) == is_proven(new)
         });
-        if !is_same {
+        if !is_same || compares {
             add(to, TARGET, &target.meta.name);
         }
     }

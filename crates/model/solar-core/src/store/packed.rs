@@ -304,8 +304,8 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, restores, with_workloads, with_objects, writer, agent_key, had_reported }
-    api::HeldRelease { release, reason, message, identity, until }
+    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, restores, takeover_time, with_workloads, with_objects, writer, agent_key, had_reported }
+    api::HeldRelease { release, reason, message, identity, until, running, wanted }
     api::NoticedRestore { namespace, name, time, over }
     api::ReleaseStatus {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
@@ -314,7 +314,7 @@ pack_fields! {
     api::ReleaseSummary { state, progress, workloads, reason, hold }
     api::WorkloadCounts { current, updating, behind, failed, silent, not_confirmed }
     api::ReleaseChanges { content, version, acceptance }
-    api::LastChange { hash, time }
+    api::LastChange { hash, initial, time }
     api::CheckReference { revision, stage, namespace, name, scope }
     api::CheckRecord { check, result, author, time, message, link }
     api::ChartStatus { component, range, component_version, version, digest, last_lookup_time, withdrawn_versions }

@@ -95,7 +95,8 @@ proptest! {
         let cause = c.clone().map(|type_| api::StatusCause { type_, name: a.clone(), host: b.clone(), ..Default::default() });
         comes_back(api::TargetStatus {
             cause: cause.clone(),
-            held: a.iter().map(|it| api::HeldRelease { release: it.clone(), reason: "Faulty".into(), message: b.clone(), identity: c.clone(), until: time.clone() }).collect(),
+            held: a.iter().map(|it| api::HeldRelease { release: it.clone(), reason: "Faulty".into(), message: b.clone(), identity: c.clone(), until: time.clone(), running: b.clone(), wanted: c.clone() }).collect(),
+            takeover_time: time.clone(),
             restores: a.iter().map(|it| api::NoticedRestore { namespace: it.clone(), name: "last-night".into(), time: time.clone(), over: b.is_some() }).collect(),
             with_workloads: a.iter().cloned().collect(),
             with_objects: b.iter().cloned().collect(),
@@ -123,7 +124,7 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             checks: vec![api::CheckRecord { result: api::CheckResult::Passed, link: b.clone(), ..Default::default() }, api::CheckRecord::default()],
             suspended: a.iter().map(|it| api::SuspendedTarget { target: it.clone(), revision: b.clone(), behind: true }).collect(),
             announced: b.iter().cloned().collect(),
-            changes: a.clone().map(|hash| api::ReleaseChanges { version: api::LastChange { hash, time: time.clone() }, ..Default::default() }),
+            changes: a.clone().map(|hash| api::ReleaseChanges { version: api::LastChange { hash, initial: b.is_some(), time: time.clone() }, ..Default::default() }),
         })?;
         comes_back(api::ComponentVersionStatus {
             observed_generation: Some(numbers.0),

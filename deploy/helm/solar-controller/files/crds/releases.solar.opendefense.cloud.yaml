@@ -1081,6 +1081,9 @@ spec:
                       hash:
                         description: Identifies what the part is now.
                         type: string
+                      initial:
+                        description: Whether the change is the creation of the Release.
+                        type: boolean
                       time:
                         description: When the controller saw the change. Absent if it has seen none.
                         format: date-time
@@ -1094,6 +1097,9 @@ spec:
                       hash:
                         description: Identifies what the part is now.
                         type: string
+                      initial:
+                        description: Whether the change is the creation of the Release.
+                        type: boolean
                       time:
                         description: When the controller saw the change. Absent if it has seen none.
                         format: date-time
@@ -1107,6 +1113,9 @@ spec:
                       hash:
                         description: Identifies what the part is now.
                         type: string
+                      initial:
+                        description: Whether the change is the creation of the Release.
+                        type: boolean
                       time:
                         description: When the controller saw the change. Absent if it has seen none.
                         format: date-time

@@ -83,14 +83,50 @@ spec:
                         items:
                           type: string
                         type: array
+                      record:
+                        description: What the chart records about its writer and its cluster.
+                        properties:
+                          agentKey:
+                            description: The public key of the cluster's agent.
+                            maxLength: 256
+                            nullable: true
+                            type: string
+                          hadReported:
+                            description: Whether the cluster had reported. Its Target is then silent without a report.
+                            type: boolean
+                          login:
+                            description: A new login for the agent, encrypted to that key.
+                            maxLength: 32768
+                            nullable: true
+                            type: string
+                          replaced:
+                            description: The ids of the last writers before it, the oldest first.
+                            items:
+                              maxLength: 128
+                              type: string
+                            maxItems: 16
+                            type: array
+                          revokedAt:
+                            description: >-
+                              When the agent's account was last revoked. Nothing here comes from an earlier
+                              report.
+                            format: date-time
+                            nullable: true
+                            type: string
+                          writer:
+                            description: The id of the Target object that has made the chart.
+                            maxLength: 128
+                            nullable: true
+                            type: string
+                        type: object
                       releases:
                         additionalProperties:
                           description: A rendered release chart with its address and digest.
                           properties:
                             aheadSince:
-                              description: >-
-                                When the Target was restored to a state from before this entry. The restored
-                                Release does not replace it.
+                              description: |-
+                                When the Target was restored to a state from before this entry, or took it over. A Release from before that time does not
+                                replace it.
                               format: date-time
                               nullable: true
                               type: string
@@ -263,6 +299,11 @@ spec:
                               description: Tag of the chart.
                               maxLength: 256
                               type: string
+                            takenOver:
+                              description: >-
+                                Whether the workload still has the content that a Target found in the chart of
+                                another management cluster.
+                              type: boolean
                             targetValues:
                               description: What the Release takes from the Target.
                               nullable: true

@@ -35,6 +35,13 @@ spec:
           spec:
             description: What runs on the cluster of the Target with the same name.
             properties:
+              agentKey:
+                description: >-
+                  The public key of the agent, which the Target records in a bootstrap chart.
+                  Absent from older agents, and from `report`.
+                maxLength: 256
+                nullable: true
+                type: string
               agentVersion:
                 description: >-
                   The version of the agent that wrote the report. Absent from older agents, and
@@ -201,6 +208,11 @@ spec:
                   what is current.
                 format: int64
                 type: integer
+              ignoredLogin:
+                description: Why the agent has ignored the login in its bootstrap chart.
+                maxLength: 1024
+                nullable: true
+                type: string
               observedAt:
                 description: When the cluster was observed. Absent before its first report.
                 format: date-time

@@ -130,6 +130,12 @@ spec:
             description: The state of the Target's charts.
             nullable: true
             properties:
+              agentKey:
+                description: >-
+                  The public key of the cluster's agent, as the newest bootstrap chart records
+                  it. `recover` encrypts a login to it.
+                nullable: true
+                type: string
               bootstrapVersion:
                 default: 0
                 description: Version of the latest bootstrap chart; 0 if there is none.
@@ -214,6 +220,11 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              hadReported:
+                description: >-
+                  Whether the cluster has reported, also to an earlier management cluster. The
+                  Target is then silent without a report.
+                type: boolean
               held:
                 description: >-
                   The Releases whose workloads stay as they are, while the others get their
@@ -235,11 +246,19 @@ spec:
                     release:
                       description: "`NAMESPACE/NAME` of the Release."
                       type: string
+                    running:
+                      description: "With the reason `Restored`: what the cluster runs, in a few words."
+                      nullable: true
+                      type: string
                     until:
                       description: >-
                         When its removal delay is over, during that delay. A further removal or a
                         restart of the controller moves it.
                       format: date-time
+                      nullable: true
+                      type: string
+                    wanted:
+                      description: "With the reason `Restored`: what the Release would install instead."
                       nullable: true
                       type: string
                   required:
@@ -292,6 +311,13 @@ spec:
                   - namespace
                   type: object
                 type: array
+              takeoverTime:
+                description: >-
+                  Set while the chart of an earlier management cluster lacks a Release that was
+                  bound up to this time. The Target holds it.
+                format: date-time
+                nullable: true
+                type: string
               withObjects:
                 description: The unique names of the Releases that only had other objects.
                 items:
@@ -304,6 +330,10 @@ spec:
                 items:
                   type: string
                 type: array
+              writer:
+                description: The id under which this Target has pushed its last bootstrap chart.
+                nullable: true
+                type: string
             type: object
         required:
         - spec

@@ -17,6 +17,7 @@ use self::membership::{absence, bindings, is_member};
 use super::offline::Opening;
 use super::reach::Reach;
 use super::suspended::Suspended;
+use super::takeover::Findings;
 use crate::delivery::{Checks, Contact, Count, Delivery, Seen, State, WorkloadState};
 use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
@@ -63,6 +64,7 @@ pub struct Roster {
     /// The Targets that an open rollout changes.
     reach: Option<Reach>,
     pub(crate) suspended: Suspended,
+    pub(super) findings: Findings,
     /// When the revision has opened, if the rollout has `maxOffline`.
     opening: Option<Opening>,
     /// The offline Targets that lack the current content, if the rollout has `maxOffline`.
@@ -311,6 +313,7 @@ impl Roster {
         let earlier = self.entries.remove(&name).inspect(|earlier| self.add(earlier, -1));
         self.failed.remove(&name);
         self.suspended.remove(&name);
+        self.findings.remove(&name);
         self.offline.remove(&name);
         if let Some(reach) = &mut self.reach {
             reach.remove(&name);
@@ -376,6 +379,10 @@ impl Roster {
             self.note_suspension(cache, release, target, delivery.as_ref());
         }
         let wanted = self.basis.content.as_deref();
+        if is_member {
+            let first = wanted.filter(|_| self.way == Way::Staged(String::new()));
+            self.findings.insert(&name, delivery.as_ref(), first);
+        }
         if let Some((stages, delivery)) = stages.zip(delivery.as_ref()).filter(|_| is_member) {
             let of_other = Seen::default();
             let seen = if delivery.content.as_deref() == wanted { &delivery.seen } else { &of_other };

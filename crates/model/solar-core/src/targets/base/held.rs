@@ -35,7 +35,7 @@ pub(crate) enum Cause {
     HeldBack,
     /// It contradicts other Releases, or the Target.
     Contradicts,
-    /// Its cluster has got a change that the restored objects lack.
+    /// Its cluster runs other content than the Release has after a restore or a rebuild.
     Restored,
     /// No ReferenceGrant has limits that allow it.
     OutsideLimits,
@@ -227,6 +227,7 @@ pub(crate) fn to_status(holds: &[Held], stored: &[api::HeldRelease]) -> Vec<api:
         message: (at < MAX_MESSAGES).then(|| fit_text(&held.message, MAX_NOTE)),
         identity: held.identity.as_deref().map(str::to_owned),
         until: held.until.map(as_stored),
+        ..api::HeldRelease::default()
     };
     holds.into_iter().enumerate().map(item).collect()
 }

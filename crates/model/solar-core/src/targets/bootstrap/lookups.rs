@@ -10,7 +10,7 @@ use crate::naming::object::ObjectName;
 use crate::profile::{self, CachedProfile};
 use crate::reference_grant::limits;
 use crate::registry::CachedRegistry;
-use crate::release::changes;
+use crate::release::changes::{self, Changes};
 use crate::render_task::InstalledRelease;
 use crate::reporting::condition::{self, Status};
 use crate::store::table::IndexKey;
@@ -18,7 +18,7 @@ use crate::target_report::{Observation, last_observation};
 use crate::targets::base::confirm::{self, StillBound};
 use crate::targets::base::view::View;
 use crate::targets::charts::release_charts::{ReleaseChart, ReleaseCharts};
-use crate::targets::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
+use crate::targets::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 use crate::targets::next::limit::LEAVING;
 use crate::targets::past::history;
 use crate::targets::wanted::releases::{BoundRelease, Releases};
@@ -91,10 +91,7 @@ impl Fleet for Lookups<'_> {
 
     fn changes(&self, release: &ObjectName) -> Changes {
         let Some(release) = self.view.cache.releases.get(release) else { return Changes::default() };
-        let changes = changes::of(self.view.cache, release, self.view.now);
-        let [content, version, acceptance] = [changes.content, changes.version, changes.acceptance]
-            .map(|it| it.time.map(|time| time.0.as_second()));
-        Changes { content, version, acceptance }
+        changes::of(self.view.cache, release, self.view.now).into()
     }
 
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {

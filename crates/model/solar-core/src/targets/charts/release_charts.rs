@@ -11,7 +11,7 @@ use super::chart::{self, Chart, ChartProgress, ChartState};
 use crate::access::hostname::{host_of, is_within};
 use crate::access::pull_access::PullAccess;
 use crate::access::pull_secret::{Ineffective, PullSecrets};
-use crate::charts::content::ReleaseContent;
+use crate::charts::content::{ReleaseContent, TEMPLATE_VERSION};
 use crate::charts::coordinates::Coordinates;
 use crate::charts::layout;
 use crate::naming::hash::{ContentHash, PayloadHash};
@@ -172,6 +172,15 @@ impl ReleaseChart {
         })
     }
 
+    /// Returns whether a chart with `hash` in its tag has the same content, even if an earlier controller has rendered it.
+    pub(crate) fn has_content(&self, hash: &ContentHash) -> bool {
+        let values = self.settings[0].filter(|_| !self.is_superseded);
+        let content = values.map(|values| content_of(&self.bound, &self.assigned, values, &self.secrets));
+        let earlier =
+            content.iter().flat_map(|it| (1..TEMPLATE_VERSION).rev().map(|template| it.hash_for(template)));
+        std::iter::once(self.state.chart.content).chain(earlier).any(|it| ContentHash::of(it) == *hash)
+    }
+
     fn create(&self) -> TargetStep {
         let Chart { coordinates, registry, task, .. } = &self.state.chart;
         let (release, version) = (&self.bound.release, &self.bound.version);
@@ -329,6 +338,24 @@ fn unknown_pull_settings(
 /// The Target's tasks by their chart paths.
 type TasksByRepository<'a> = BTreeMap<Cow<'a, str>, Vec<&'a CachedRenderTask>>;
 
+fn content_of<'a>(
+    bound: &'a BoundRelease,
+    assigned: &'a Assigned,
+    values: PayloadHash,
+    pull_secrets: &'a BTreeMap<Box<str>, Option<PullAccess>>,
+) -> ReleaseContent<'a> {
+    ReleaseContent {
+        chart: &assigned.release_chart,
+        component: &assigned.component,
+        resources: bound.version.resources,
+        entrypoint: &bound.version.entrypoint,
+        values,
+        target_namespace: &assigned.namespace,
+        settings: bound.settings_hash(assigned),
+        pull_secrets,
+    }
+}
+
 fn release_chart(
     view: &View<'_>,
     owned: &Owned,
@@ -342,16 +369,7 @@ fn release_chart(
         .map(|address| (address.clone(), releases.secrets_for(bound).of(address).cloned().flatten()))
         .collect();
     let (values, fault) = bound.release.content.values_for(&view.target.labels);
-    let content = ReleaseContent {
-        chart: &assigned.release_chart,
-        component: &assigned.component,
-        resources: bound.version.resources,
-        entrypoint: &bound.version.entrypoint,
-        values,
-        target_namespace: &assigned.namespace,
-        settings: bound.settings_hash(assigned),
-        pull_secrets: &secrets,
-    };
+    let content = content_of(bound, assigned, values, &secrets);
     let release = &bound.release.meta.name;
     let state_of =
         |content| chart_state(view, owned, tasks, registry, &bound.release, content, fault.as_deref());

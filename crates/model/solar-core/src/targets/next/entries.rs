@@ -110,6 +110,7 @@ fn new_entry<'a>(
         target_values: accepted.values.clone(),
         former_dependents: removals.former_dependents(accepted.unique_name),
         inherited: backups::has_restored_rival(facts, bound),
+        taken_over: later::stays_taken_over(bound, digest),
         ahead_since: later::ahead_since(facts, bound)
             .and_then(|it| Timestamp::from_second(it).ok())
             .map(Time),

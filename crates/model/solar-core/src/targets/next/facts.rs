@@ -8,6 +8,7 @@ use super::slot::{Binding, Slot};
 use crate::charts::layout;
 use crate::naming::object::ObjectName;
 use crate::relations::share::Share;
+use crate::release::changes::Changes;
 use crate::render_task::InstalledRelease;
 use crate::target_report::Observation;
 use crate::targets::base::cached::CachedTarget;
@@ -45,14 +46,6 @@ pub(crate) struct LiveRelease<'a> {
     pub(crate) kept_kinds: &'a [String],
     pub(crate) max_uninstalls: Option<&'a str>,
     pub(crate) rollout: Option<&'a RolloutStatus>,
-}
-
-/// When the parts of a Release were last changed, in seconds since 1970.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct Changes {
-    pub(crate) content: Option<i64>,
-    pub(crate) version: Option<i64>,
-    pub(crate) acceptance: Option<i64>,
 }
 
 /// A check of a ReferenceGrant that a revision has not passed.

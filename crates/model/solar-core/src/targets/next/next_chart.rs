@@ -51,7 +51,7 @@ pub(crate) struct NextChart {
 fn apply_rules<'a>(facts: &Facts<'a>, timers: &mut Timers) -> (Vec<Bound<'a>>, Vec<Departure<'a>>) {
     // 1. Each bound Release by itself: its chart, its values and its checks.
     let mut bound = outcome::of_each(facts, timers);
-    // 2. A restored Release undoes nothing, and loses an outdated entry. All later rules ask whether a Release has an entry.
+    // 2. A restored or rebuilt Release changes nothing, and loses an outdated entry. All later rules ask whether a Release has an entry.
     later::hold_outdated(facts, &mut bound, timers);
     backups::forget_outdated_entries(facts, &mut bound);
     // 3. A Release that takes over an unbound workload waits for the removal delay.

@@ -56,6 +56,8 @@ pub(crate) struct AcceptedRelease<'a> {
     pub(crate) likeness: Option<Likeness>,
     /// How long other Targets still have to say that its first revision takes a workload over.
     pub(crate) probation: Option<Duration>,
+    /// Whether its revision was picked regardless of its stages, in order to compare it with what the cluster runs.
+    pub(crate) is_only_compared: bool,
     /// Whether a ReferenceGrant limits it.
     pub(crate) has_limits: bool,
     /// When its binding was created, in seconds since 1970.

@@ -11,7 +11,8 @@ use super::unaccepted::Names;
 use crate::delivery::Baseline;
 use crate::discovery::{self, Range};
 use crate::naming::object::ObjectName;
-use crate::release::{CachedRelease, changes};
+use crate::release::CachedRelease;
+use crate::release::changes::{self, Changes};
 use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::rollout::{self, blame};
 use crate::store::table::IndexKey;
@@ -23,7 +24,11 @@ use crate::targets::past::Past;
 const FOR_TAKEOVERS: Duration = Duration::from_secs(5);
 
 /// Returns the entry that `release` has, or would take over.
-fn entry<'a>(view: &View<'_>, past: &'a Past, release: &CachedRelease) -> Option<&'a InstalledRelease> {
+pub(super) fn entry<'a>(
+    view: &View<'_>,
+    past: &'a Past,
+    release: &CachedRelease,
+) -> Option<&'a InstalledRelease> {
     let path = repository(view, &release.meta.name);
     let is_defended = |entry: &InstalledRelease| {
         let bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
@@ -65,11 +70,8 @@ pub(crate) fn of(
     let mut known = state.withdrawn_versions.clone();
     blame::merge(&mut known, &withdrawn_in(entry, name));
     let is_edited_since = |restored: i64| {
-        let changes = changes::of(view.cache, release, view.now);
-        [changes.content, changes.acceptance]
-            .iter()
-            .filter_map(|it| it.time.as_ref())
-            .any(|it| it.0.as_second() >= restored)
+        let changes = Changes::from(changes::of(view.cache, release, view.now));
+        changes.is_decided_since(restored) || changes.creation >= Some(restored)
     };
     // Once git is applied again, the Release knows the revision of its spec, but none between that and the backup.
     // A range finds that revision by itself.
@@ -81,12 +83,14 @@ pub(crate) fn of(
     let has_lost_revision = state.phase == RolloutPhase::Staged
         && id.is_some()
         && !is_own()
+        && !entry.is_taken_over()
         && entry.ahead_since().is_some_and(|restored| is_edited_since(restored) || is_overtaken());
     Baseline {
         outdated: Some(state.stable.clone()).filter(|stable| has_lost_revision && !stable.is_empty()),
         awaits_stages: state.unproven && !has_batch && (!is_own() || would_skip_stages()),
         replaces: (state.stable.is_empty() && !is_own()).then(|| entry.entry().chart).flatten(),
         withdrawn: known.split_off(state.withdrawn_versions.len()),
+        ..Baseline::default()
     }
 }
 

@@ -7,9 +7,11 @@
 //! | `dependencies`, `namespace_labels`, `target_values` | cycles, the labels of shared namespaces, and values from the Target |
 //! | `rivals` | Releases that cannot run together |
 //! | `baseline` | what a Release has to learn from the workload that it continues, and the versions that must not replace it |
+//! | `finding` | how a first revision compares with the workload after a rebuild of the management cluster |
 
 pub(super) mod baseline;
 pub(super) mod dependencies;
+mod finding;
 pub mod identities;
 pub(super) mod namespace_labels;
 pub(super) mod registry;

@@ -9,11 +9,11 @@ use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::identities::Assigned;
 use super::unaccepted::{self, Lack, Treatment, Unaccepted};
-use super::{baseline, rivals};
+use super::{baseline, finding, rivals};
 use crate::access::pull_secret::{self, PullSecrets};
 use crate::charts::layout;
 use crate::component_version::CachedComponentVersion;
-use crate::delivery::Baseline;
+use crate::delivery::{Baseline, Finding};
 use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
@@ -227,7 +227,8 @@ fn look_up(
         );
         return Err(Lack::Decision(sentence));
     }
-    let revision = release.rollout.as_ref().map(|it| pick(view, past, release, it, baselines)).transpose()?;
+    let revision =
+        release.rollout.as_ref().map(|it| pick(view, past, binding, release, it, baselines)).transpose()?;
     let release = match &revision {
         Some(it) => Arc::new(CachedRelease { content: it.content.clone(), ..CachedRelease::clone(release) }),
         None => release.clone(),
@@ -275,6 +276,7 @@ fn look_up(
 fn pick(
     view: &View<'_>,
     past: &Past,
+    binding: &CachedReleaseBinding,
     bound: &CachedRelease,
     of: &CachedRollout,
     baselines: &mut Baselines,
@@ -283,12 +285,18 @@ fn pick(
     let path = repository(view, release);
     let has = past.entry_at(&path).and_then(|it| it.revision.as_deref());
     let name = of.pick(view.cache, release, view.target, has, view.now);
-    let baseline = baseline::of(view, past, bound, name.as_ref());
+    let (finding, settled_at) = finding::of(view, past, bound, binding);
+    let baseline = Baseline { finding, settled_at, ..baseline::of(view, past, bound, name.as_ref()) };
     let awaits_stages = baseline.awaits_stages;
     // The backup lacks the revision that the Target keeps until its batch.
     let keeps_lost_revision = baseline.outdated.is_some() && name.as_ref() == has;
     if baseline != Baseline::default() {
         baselines.insert(release.clone(), baseline);
+    }
+    // People must see all differences after a rebuild, also in later stages. The rules hold this revision unless it runs already.
+    let open = of.state.as_ref().filter(|_| finding == Finding::Undecided);
+    if let Some(open) = open.and_then(|it| rollout::find(view.cache, &rollout::name(release, &it.revision))) {
+        return Ok(open.clone());
     }
     // In a first installation, the revision of an earlier Release of this name may be all that the Target has.
     let is_first = of.state.as_ref().is_some_and(|state| state.stable.is_empty());

@@ -7,10 +7,11 @@ use solar_api::{BootstrapRelease, RolloutStatus};
 
 use super::scene::{DIGEST, KIND, NOW, Scene, Statement, parse, release_name};
 use crate::naming::object::ObjectName;
+use crate::release::changes::Changes;
 use crate::render_task::InstalledRelease;
 use crate::target_report::Observation;
 use crate::targets::base::confirm::StillBound;
-use crate::targets::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
+use crate::targets::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 
 pub(super) struct FakeFleet<'a> {
     scene: &'a Scene<'a>,
@@ -93,7 +94,12 @@ impl Fleet for FakeFleet<'_> {
 
     fn changes(&self, release: &ObjectName) -> Changes {
         let time = |part| Some(NOW - self.scene.about("change", release)?.number(part)?);
-        Changes { content: time("content"), version: time("version"), acceptance: time("acceptance") }
+        Changes {
+            creation: time("creation"),
+            content: time("content"),
+            version: time("version"),
+            acceptance: time("acceptance"),
+        }
     }
 
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {

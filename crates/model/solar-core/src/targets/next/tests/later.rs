@@ -1,4 +1,4 @@
-//! Workloads that are ahead of their restored Releases. The restore was 100 seconds ago.
+//! Workloads that are ahead of their Releases. The restore or the rebuild was 100 seconds ago.
 
 use super::check;
 
@@ -11,6 +11,7 @@ fn only_a_match_or_a_later_decision_ends_the_hold() {
         ("accepts db changed", HELD),
         ("accepts db changed; change db content=101 version=101 acceptance=101", HELD),
         ("accepts db changed other-version; change db acceptance=100", FREE),
+        ("accepts db changed other-version; change db creation=5", FREE),
         ("accepts db changed; change db content=5", FREE),
         // An edit of a value would take the version back with it.
         ("accepts db changed other-version; change db content=5", HELD),
@@ -56,4 +57,39 @@ fn a_target_that_joins_waits_for_the_others() {
         ("runs web; accepts web; accepts db; release db restored-elsewhere", "new:web db:Waits"),
         ("runs db; accepts db changed; release db restored-elsewhere", "new:db"),
     ]);
+}
+
+#[test]
+fn after_a_rebuild_neither_a_new_release_nor_other_targets_end_the_hold() {
+    const HELD: &str = "last:db+ahead+taken db:Restored";
+    for (words, expected) in [
+        ("accepts db", "new:db+taken"),
+        ("accepts db compared", "new:db+taken"),
+        ("accepts db not-of-spec", "new:db+ahead+taken"),
+        ("accepts db changed", HELD),
+        ("accepts db changed; change db creation=5", HELD),
+        ("accepts db changed other-version continues", HELD),
+        ("accepts db changed; change db content=101 acceptance=101", HELD),
+        ("accepts db changed other-version; change db version=5", HELD),
+        ("accepts db changed other-version; change db content=5", "new:db"),
+        ("accepts db changed; change db acceptance=5", "new:db"),
+        // The edit has not become a revision yet.
+        ("accepts db changed not-of-spec; change db content=5", HELD),
+        // No batch has brought this revision.
+        ("accepts db changed compared; change db acceptance=5", HELD),
+    ] {
+        check(&[(&format!("runs db ahead=100 taken-over; {words}"), expected)]);
+    }
+}
+
+#[test]
+fn a_release_that_the_chart_of_the_earlier_management_cluster_lacks_is_held_too() {
+    for (words, expected) in [
+        ("accepts db; change db creation=5", "new:web db:Restored"),
+        ("accepts db bound-now", "new:db new:web"),
+        ("accepts db; change db content=5", "new:db new:web"),
+        ("accepts db; change db acceptance=5", "new:db new:web"),
+    ] {
+        check(&[(&format!("target edge took-over; runs web; accepts web; {words}"), expected)]);
+    }
 }

@@ -3,7 +3,7 @@
 //! | in a result | meaning |
 //! | --- | --- |
 //! | `new:db` | the workload gets a new entry |
-//! | `last:db` | its last entry is copied. `+inherited`, `+ahead`, `+pending` and a step of its removal, such as `+HandOver@3`, may follow |
+//! | `last:db` | its last entry is copied. `+inherited`, `+ahead`, `+taken`, `+pending` and a step of its removal, such as `+HandOver@3`, may follow |
 //! | `gone:db` | it is dropped with a record |
 //! | `db:Delay` | an item of `status.held`, with its cause |
 //! | `wait:Charts` | the whole Target waits |
@@ -31,6 +31,9 @@ fn decisions(next: &NextChart, _: &Timers) -> String {
         }
         if entry.ahead_since.is_some() {
             word += "+ahead";
+        }
+        if entry.taken_over {
+            word += "+taken";
         }
         if entry.keep_is_pending {
             word += "+pending";

@@ -5,21 +5,21 @@
 //!
 //! | statement | options |
 //! | --- | --- |
-//! | `runs db`: an entry | `dropped`, `step=HandOver@2`, `needs=a,b`, `after=a`, `inherited`, `keep`, `kinds`, `all-kinds`, `pending`, `limit=2`, `rev=r1`, `value=KEY`, `label=KEY`, `identity=NAME`, `incomplete`, `ahead=AGE` (of the restore) |
+//! | `runs db`: an entry | `dropped`, `step=HandOver@2`, `needs=a,b`, `after=a`, `inherited`, `keep`, `kinds`, `all-kinds`, `pending`, `limit=2`, `rev=r1`, `value=KEY`, `label=KEY`, `identity=NAME`, `incomplete`, `ahead=AGE` (of the restore or the rebuild), `taken-over` |
 //! | `removed db`: a record | `age=SECONDS`, `version=2`, `inherited`, `keep`, `confirmed`, `ahead=AGE` |
 //! | `pushed a,b`: the task of version 2 | `removed=db`, `restored` |
-//! | `accepts db` | `changed`, `fresh` (continues no entry), `chart=STATE`, `obstacle`, `needs=a,b`, `rev=r2`, `value=KEY`, `lacking`, `unread`, `probation`, `limited`, `check=open`, `check=failed`, `bound-now`, `edited`, `accepted=AGE`, `identity=NAME`, `other-version`, `not-of-spec`, `continues` (a rollout) |
+//! | `accepts db` | `changed`, `fresh` (continues no entry), `chart=STATE`, `obstacle`, `needs=a,b`, `rev=r2`, `value=KEY`, `lacking`, `unread`, `probation`, `limited`, `check=open`, `check=failed`, `bound-now`, `edited`, `accepted=AGE`, `identity=NAME`, `other-version`, `not-of-spec`, `continues` (a rollout), `compared` |
 //! | `lacks db`, `filters db`, `awaits db`, `unreached db`: not accepted | `nameless` |
 //! | `loses db`: it gives way | `to=RELEASE` |
 //! | `release db` | `gone`, `terminating`, `selector`, `keep`, `kinds`, `all-kinds`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread`, `expedited=r2`, `restored-elsewhere` |
-//! | `change db`: the age of the last ones | `content=AGE`, `version=AGE`, `acceptance=AGE` |
+//! | `change db`: the age of the last ones | `creation=AGE`, `content=AGE`, `version=AGE`, `acceptance=AGE` |
 //! | `waited db`: a timer | `removal=SECONDS`, `takeover=`, `chart=`, `dependents=`, `bindings=` |
 //! | `confirmed db` | `version=3`, `copied` (for another Target) |
 //! | `stopped db` | the stored status says `TooManyUninstalls` |
 //! | `restore fleet`, `dangling fleet` | `over` |
 //! | `losing 2`: Targets | `bound=10`, `unbound=2`, `announced` |
 //! | `report 4`: a version | `shows=a,b`, `handed-over`, `installed`, `earlier` (another chart), `stale`, `old-agent` |
-//! | `target edge` | `found` (another object has made the chart), `unknown` (no chart is known), `unpublished`, `rebuilt`, `renamed`, `replaced`, `suspended`, `no-registry`, `preview`, `limit=2`, `seen=VERSION` |
+//! | `target edge` | `found` (another object has made the chart), `unknown` (no chart is known), `unpublished`, `rebuilt`, `took-over` (with its old bindings), `renamed`, `replaced`, `suspended`, `no-registry`, `preview`, `limit=2`, `seen=VERSION` |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -147,6 +147,7 @@ impl<'a> Statement<'a> {
             keep_is_pending: self.has("pending"),
             max_uninstalls: self.get("limit").map(str::to_owned),
             ahead_since: self.ahead_since(),
+            taken_over: self.has("taken-over"),
             ..api::BootstrapRelease::default()
         }
     }
@@ -257,6 +258,9 @@ impl<'a> Scene<'a> {
             .map(|it| json!({ "namespace": it.subject, "name": "a", "over": it.has("over") }));
         let mut status =
             json!({ "held": held.collect::<Vec<_>>(), "restores": restores.collect::<Vec<_>>() });
+        if self.is("took-over") {
+            status["takeoverTime"] = json!(at(CREATED));
+        }
         if !self.is("unpublished") {
             status["chartURL"] = "oci://registry/fleet/bootstrap-edge:v0.0.2".into();
         }
@@ -374,6 +378,7 @@ impl<'a> Scene<'a> {
                     is_of_spec: !it.has("not-of-spec"),
                 }),
                 probation: it.has("probation").then_some(Duration::from_secs(5)),
+                is_only_compared: it.has("compared"),
                 has_limits: it.has("limited"),
                 bound_since: if it.has("bound-now") { NOW } else { CREATED },
                 is_binding_edited: it.has("edited"),
