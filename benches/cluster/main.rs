@@ -9,6 +9,7 @@
 //! `releases=50` sets the number of Releases on each Target. With `removals`, it measures the first rollout, and then only
 //! what [`removals`] does, without the simple client. With `brief`, it ends after the changed Release. With
 //! `applications`, it measures [`applications`] instead, always with the real servers. `reports` adds clusters to that.
+//! With `recover`, it measures [`recover`] instead, also with the real API server.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_possible_truncation,
@@ -20,6 +21,7 @@
 
 mod applications;
 mod distance;
+mod recover;
 mod removals;
 mod simple_client;
 
@@ -364,6 +366,10 @@ fn move_far_away(cluster: &mut TestCluster) {
 fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<String> {
     if has_argument("applications") {
         applications::run(targets, build()).expect("the servers of `make tools`");
+        return None;
+    }
+    if has_argument("recover") {
+        recover::run(targets, build).expect("the servers of `make tools`");
         return None;
     }
     let Some(mut cluster) = TestCluster::without_crds(kind, "bench") else {

@@ -30,7 +30,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ),
     (
         "For operators of the controller",
-        &["init", "run", "doctor", "crds", "debug", "accept-restore", "render"],
+        &["init", "run", "doctor", "crds", "debug", "recover", "accept-restore", "render"],
     ),
 ];
 

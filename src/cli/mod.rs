@@ -30,6 +30,7 @@ use self::clusters::import::ImportArgs;
 use self::clusters::report::ReportArgs;
 use self::controller::crds::CrdsArgs;
 use self::controller::init::InitArgs;
+use self::controller::recover::RecoverArgs;
 use self::controller::render::RenderArgs;
 use self::controller::run::RunArgs;
 use self::deliver::apply::ApplyArgs;
@@ -107,6 +108,8 @@ pub enum Command {
     ConfirmRemoval(ConfirmRemovalArgs),
     /// Accept and roll out a chart version that was pushed again with different content
     AcceptContent(AcceptContentArgs),
+    /// Take over the fleet on a new or restored management cluster, and list what is left. Exits with 1 if a cluster does not report
+    Recover(RecoverArgs),
     /// Let Releases that were restored from a backup replace newer workloads, which may downgrade them
     AcceptRestore(AcceptRestoreArgs),
     /// Keep all changes from Targets, even an undo
@@ -228,6 +231,9 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Render(args) => controller::render::run(&args),
         Command::Package(command) => package::run(command),
         Command::Init(args) => controller::init::run(&args),
+        Command::Recover(args) => {
+            return controller::recover::run(&args).unwrap_or_else(|why| finished(Err(why)));
+        }
         Command::Crds(args) => controller::crds::run(&args),
         Command::Docs(args) => manual::docs::run(&args),
         Command::Completions(args) => manual::completions::run(&args),

@@ -100,6 +100,7 @@ pub const PAGES: &[Page] = &[
     page!(RULES, "reference" / "wait-rules"),
     page!(RULES, "reference" / "rollout-rules"),
     page!(RULES, "reference" / "removal-rules"),
+    page!(RULES, "reference" / "restore-rules"),
     page!(RULES, "reference" / "health-rules"),
     page!(RULES, "reference" / "site-rules"),
     page!(RULES, "reference" / "ui-states"),

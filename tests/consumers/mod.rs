@@ -16,6 +16,7 @@ mod namespaces;
 mod new_fleet;
 mod packages;
 mod readme;
+mod recover;
 mod reports;
 mod review;
 mod rollouts;

@@ -12,6 +12,7 @@ pub mod fleet;
 pub mod flux_objects;
 pub mod program;
 pub mod published;
+pub mod recover;
 pub mod repository;
 pub mod scene;
 pub mod signing;

@@ -45,8 +45,6 @@ pub const CREATED_BY_ANNOTATION: &str = "solar.opendefense.cloud/created-by";
 pub const WRITER_ANNOTATION: &str = "solar.opendefense.cloud/writer";
 /// On a Target, and on its bootstrap charts: a login that is encrypted to the key of its agent. `recover` sets it.
 pub const LOGIN_ANNOTATION: &str = "solar.opendefense.cloud/login";
-/// Beside [`LOGIN_ANNOTATION`] on a Target: what that login is for, so that `recover` does not replace it without a need.
-pub const LOGIN_OFFERED_ANNOTATION: &str = "solar.opendefense.cloud/login-offered";
 /// On a Target: when `agent-account --revoke` last ran, in RFC 3339. Its charts forget what earlier reports have said.
 pub const REVOKED_ANNOTATION: &str = "solar.opendefense.cloud/revoked";
 /// On a bootstrap chart: its [`ChartRecord`](crate::ChartRecord) without the login, as JSON.
