@@ -255,11 +255,11 @@ fn each_tag_of_a_deleted_namespace_is_deleted_with_the_credentials_of_its_reposi
         sim.server.install(push).unwrap();
         install_target(&sim, "one", "charts");
         sim.until("the Target is ready", |sim| is_ready(sim, "one")).await;
-        sim.store.set_access(Access::basic("releases", "secret"));
-        sim.delete("/api/v1/namespaces/fleet").await;
-        sim.until("the release chart is gone", |sim| scene::tag(sim).is_none()).await;
-        assert_eq!(sim.tags().len(), 1, "the bootstrap chart needs other credentials");
         sim.store.set_access(Access::basic("others", "secret"));
+        sim.delete("/api/v1/namespaces/fleet").await;
+        sim.until("the bootstrap chart is gone", |sim| sim.server.count("RenderArtifact") == 1).await;
+        assert!(scene::tag(&sim).is_some(), "the release chart needs other credentials");
+        sim.store.set_access(Access::basic("releases", "secret"));
         until_namespace_is_gone(&sim, "fleet").await;
         assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0));
         sim.shut_down().await;

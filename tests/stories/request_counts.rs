@@ -213,7 +213,11 @@ fn a_changed_release_stays_within_the_budget_and_needs_no_lists() {
             let reads = counted.remove("get releases ").unwrap_or_default();
             assert!(reads < FLEETS[1], "{reads} reads of the Release");
             assert!(!counted.keys().any(|request| request.starts_with("list")), "{counted:#?}");
-            assert_eq!(sim.store.count(RegistryOperation::Tags), 0);
+            // Each push first asks who is in charge.
+            assert_eq!(
+                sim.store.count(RegistryOperation::Tags),
+                sim.store.count(RegistryOperation::PutManifest)
+            );
             totals.push(counted);
             sim.shut_down().await;
         }

@@ -8,7 +8,7 @@ use oci_registry::{Digest, Endpoint, OciError, Reference, chart_layer, is_placeh
 use solar_core::access::failed_check::FailedCheck;
 use solar_core::charts::layout;
 use solar_core::naming::object::ObjectName;
-use solar_core::render_artifact::{CachedRenderArtifact, TagCheck};
+use solar_core::render_artifact::{CachedRenderArtifact, Claim, TagCheck, Verdict};
 use solar_core::reporting::event::NewEvent;
 use solar_core::store::actor::ActorKey;
 use solar_core::store::table::IndexKey;
@@ -22,7 +22,7 @@ use super::memory::{RegistryAnswer, RenderArtifactKind};
 use super::own::{known, write_status};
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::{ReconcileError, failed_check};
-use crate::actors::shared::{bootstrap_history, signing};
+use crate::actors::shared::{bootstrap_history, signing, takeover};
 use crate::adapters::kubernetes::Regarding;
 use crate::messages::target::TargetMessage;
 
@@ -131,10 +131,13 @@ async fn has_lost_signatures(
 async fn later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &Endpoint) -> Option<i64> {
     let (target, own) = targets::latest_bootstrap(&app.cache.read(), artifact)?;
     let repository = &artifact.coordinates.repository;
-    // Some accounts may not list tags.
-    let tags = app.patient_registry.tags(endpoint, repository).await.unwrap_or_default();
-    let highest =
-        tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).max().filter(|it| *it > own)?;
+    let (claim, registry) = (Claim::of(&app.cache.read(), artifact)?, &app.patient_registry);
+    let listed = takeover::listed(registry, endpoint, &claim).await.ok()??;
+    // The chart of a successor is no sign of a restore.
+    if let Ok(Verdict::Replaced) = takeover::verify(app, registry, endpoint, &claim, Some(&listed)).await {
+        return None;
+    }
+    let highest = listed.last().copied().filter(|it| *it > own)?;
     let tag = layout::bootstrap_tag(highest);
     if bootstrap_history::is_trusted(app, endpoint, &target, (repository, &tag)).await? {
         return Some(highest);

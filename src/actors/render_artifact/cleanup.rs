@@ -12,15 +12,15 @@ use solar_api::{RenderArtifact, RenderArtifactStatus};
 use solar_core::charts::layout;
 use solar_core::delivery::cause::Cause;
 use solar_core::naming::object::{Meta, ObjectName};
-use solar_core::render_artifact::{self, CachedRenderArtifact, CleanupProblem, Delay};
+use solar_core::render_artifact::{self, CachedRenderArtifact, CleanupProblem, Delay, Verdict};
 use solar_core::reporting::condition::{self, Wanted};
 use solar_core::reporting::event::NewEvent;
 
 use super::api::stays;
 use super::credentials::{any_endpoint, cleanup_fingerprint};
 use super::memory::{CLEANUP_TIMEOUT, Cleaned, RegistryAnswer, RenderArtifactKind};
-use super::other_hosts;
 use super::own::{emit, event, lock, log_cleanup, with_view, write_status};
+use super::{other_hosts, takeover};
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::{CleanupFailure, Consequence, Failed, ReconcileError, consequence};
 use crate::actors::shared::{access, signing};
@@ -103,6 +103,9 @@ async fn delete_tag(
     progress: &mut UntagProgress,
 ) -> Result<Cleaned, CleanupFailure> {
     let endpoint = any_endpoint(app, artifact).await?;
+    if takeover::before_deletion(app, artifact, &endpoint).await? == Verdict::Replaced {
+        return Ok(Cleaned::Replaced);
+    }
     if let Some(other) = other_hosts::needed_by(app, artifact, &endpoint).await? {
         return Ok(Cleaned::KeptFor(other));
     }
@@ -164,6 +167,11 @@ pub(super) fn cleaned_up(
                 "the tag is kept: RenderArtifact {other} needs it, on another host of the same registry"
             );
             return end(ctx, artifact, event("OCICleanupSkipped", &note));
+        }
+        // The cleanup ends when the cache shows the mark, and the other artifacts have it.
+        Ok(Cleaned::Replaced) => {
+            let (delay, now) = (Delay::usual(ctx.rng.f64()), ctx.app.now());
+            return ctx.memory().core.cleanup_postponed(delay, now);
         }
         Err(failure) => failure,
     };

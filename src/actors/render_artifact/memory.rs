@@ -82,4 +82,6 @@ pub enum Cleaned {
     OnlySignatures,
     /// The tag stays, because this other artifact needs it under another hostname of the same registry.
     KeptFor(ObjectName),
+    /// The tag stays, because another management cluster has taken over. An artifact has the mark for that.
+    Replaced,
 }

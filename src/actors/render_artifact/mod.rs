@@ -1,8 +1,8 @@
 //! The actor of a RenderArtifact: the lock on one tag.
 //!
-//! It is the only writer of its artifact and of the artifact's bindings. It first serves requests in order, and then
-//! takes the steps that the core plans. Checks and cleanups of the tag run in background tasks, so that a slow
-//! registry does not block a reconcile.
+//! It is the only writer of its artifact and of the artifact's bindings, apart from the mark of a takeover. It first serves
+//! requests in order, and then takes the steps that the core plans. Checks and cleanups of the tag run in background tasks, so
+//! that a slow registry does not block a reconcile.
 
 mod api;
 mod background;
@@ -14,6 +14,7 @@ mod memory;
 mod other_hosts;
 mod own;
 mod requests;
+mod takeover;
 mod unbound;
 
 use std::sync::Arc;
@@ -40,6 +41,7 @@ use super::shared::app::App;
 use super::shared::error::ReconcileError;
 use super::shared::explain::Explain;
 use super::shared::finalizers::protect;
+use super::shared::takeover::set_mark;
 use super::shared::unreadable;
 use super::watch::barrier::ROUND_TIMEOUT;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, add_finalizer, remove_finalizer};
@@ -258,6 +260,10 @@ async fn perform(ctx: &mut Context<RenderArtifactKind>, step: ArtifactStep) -> R
             keep_artifact(ctx, &patched);
             Ok(())
         }
+        ArtifactStep::SetMark(mark) => {
+            keep_artifact(ctx, &set_mark(&ctx.app, &artifact, &mark).await?);
+            Ok(())
+        }
         ArtifactStep::SetChartUrl(url) => {
             let mut wanted = RenderArtifactStatus { chart_url: Some(url), ..artifact.status.get() };
             // The artifact is live, so an earlier cleanup no longer matters.
@@ -375,6 +381,7 @@ fn artifact_step(step: ArtifactStep) -> Option<String> {
         ArtifactStep::Read => "Read the artifact and its bindings from the API server.".to_owned(),
         ArtifactStep::ReadDeleted => "Check whether the deleted objects are still gone.".to_owned(),
         ArtifactStep::AddFinalizer => "Add the finalizer.".to_owned(),
+        ArtifactStep::SetMark(_) => "Record that another management cluster has taken over.".to_owned(),
         ArtifactStep::SetChartUrl(url) => format!("Set status.chartURL to {url}."),
         ArtifactStep::SetOverwritten(true) => "Report that another client pushed the chart.".to_owned(),
         ArtifactStep::SetOverwritten(false) => {

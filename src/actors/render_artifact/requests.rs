@@ -426,8 +426,10 @@ async fn create(
     registry: &ObjectName,
     render_task: &str,
 ) -> Result<Option<Coordinates>, ReconcileError> {
+    let annotations = super::takeover::annotations(&ctx.app.cache.read(), owner, coordinates, registry);
     let artifact = RenderArtifact {
         metadata: ObjectMeta {
+            annotations,
             name: Some(ctx.key.object.name.to_string()),
             namespace: Some(ctx.key.object.namespace.to_string()),
             labels: inherited_labels(ctx, owner),

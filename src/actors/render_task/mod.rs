@@ -110,7 +110,7 @@ impl Explain for RenderTaskKind {
 fn view<'a>(app: &App, cache: &'a Cache, task: &CachedRenderTask, fingerprint: &'a str) -> TaskView<'a> {
     TaskView {
         artifact: cache.render_artifacts.get(task.artifact()).map(AsRef::as_ref),
-        bound: is_bound(cache, task),
+        bound: is_bound(cache, task) && !render_task::is_stopped(cache, task),
         is_busy: app.actors.postponed() > 0,
         fingerprint,
         signing: render_task::signing_secret(cache, task),

@@ -191,9 +191,9 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
                 CleanupFailure::Untag(error) => {
                     (oci_cleanup::DELETE_FAILED, error.oci_error().and_then(OciError::retry_after))
                 }
-                CleanupFailure::OtherHost { .. } | CleanupFailure::TimedOut(_) => {
-                    (oci_cleanup::DELETE_FAILED, None)
-                }
+                CleanupFailure::OtherHost { .. }
+                | CleanupFailure::UnknownWriter(_)
+                | CleanupFailure::TimedOut(_) => (oci_cleanup::DELETE_FAILED, None),
             };
             let is_refused = error.problem() == CleanupProblem::Refused;
             let longest = if is_refused { retry::LONGEST_AFTER_REFUSED_DELETION } else { retry::LONGEST };
@@ -298,6 +298,9 @@ pub enum CleanupFailure {
         /// Why this could not be ruled out.
         cause: String,
     },
+    /// Another management cluster may need the tag.
+    #[error("it is not known whether another management cluster has taken over: {0}")]
+    UnknownWriter(String),
     /// The attempt took too long.
     #[error("the attempt did not end within {} s", .0.as_secs())]
     TimedOut(Duration),
@@ -308,7 +311,7 @@ impl CleanupFailure {
     pub fn oci_error(&self) -> Option<&OciError> {
         match self {
             Self::Untag(error) => error.oci_error(),
-            Self::Access(_) | Self::OtherHost { .. } | Self::TimedOut(_) => None,
+            Self::Access(_) | Self::OtherHost { .. } | Self::UnknownWriter(_) | Self::TimedOut(_) => None,
         }
     }
 
@@ -319,7 +322,9 @@ impl CleanupFailure {
             Self::Access(AccessError::Api(_)) => CleanupProblem::Other,
             Self::Access(_) => CleanupProblem::NoCredentials,
             Self::Untag(error) if error.is_definite_refusal() => CleanupProblem::Refused,
-            Self::Untag(_) | Self::OtherHost { .. } | Self::TimedOut(_) => CleanupProblem::Other,
+            Self::Untag(_) | Self::OtherHost { .. } | Self::UnknownWriter(_) | Self::TimedOut(_) => {
+                CleanupProblem::Other
+            }
         }
     }
 }
@@ -556,6 +561,7 @@ mod tests {
             CleanupFailure::Untag(UntagError::Unsupported { .. }) = UntagError::Unsupported { status: 405, code: None, detail: None }.into() => ("DeleteFailed", None, CleanupProblem::Refused),
             CleanupFailure::Untag(_) = failed.into() => ("DeleteFailed", Some(seconds(90)), CleanupProblem::Other),
             CleanupFailure::OtherHost { .. } = CleanupFailure::OtherHost { other: one(), cause: text() } => ("DeleteFailed", None, CleanupProblem::Other),
+            CleanupFailure::UnknownWriter(_) = CleanupFailure::UnknownWriter(text()) => ("DeleteFailed", None, CleanupProblem::Other),
             CleanupFailure::TimedOut(_) = CleanupFailure::TimedOut(seconds(30)) => ("DeleteFailed", None, CleanupProblem::Other),
         );
         for (error, (reason, wait, problem)) in cleanups {

@@ -13,4 +13,5 @@ pub mod observed;
 pub mod pending_writes;
 pub mod references;
 pub(super) mod signing;
+pub(super) mod takeover;
 pub(super) mod unreadable;

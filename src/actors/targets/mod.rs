@@ -348,7 +348,7 @@ async fn perform(
             if !ctx.is_background_running && ctx.memory().core.may_look_up(now) {
                 let host =
                     ctx.app.cache.read().registries.get(registry).map(|found| found.hostname.host.clone());
-                let (app, since) = (ctx.app.clone(), restored_before(ctx));
+                let (app, since) = (ctx.app.clone(), restored_before(ctx, target));
                 let background_task =
                     bootstrap_history::look_up(app, target.clone(), registry.clone(), *up_to, since);
                 ctx.run_in_background(host.as_deref().unwrap_or_default(), background_task);
@@ -375,10 +375,12 @@ async fn perform(
 }
 
 /// Returns a time before which a backup was taken, if the objects come from one. That is when this process began to lead, unless it
-/// has made charts for the Target, and so has seen the time before the restore.
-fn restored_before(ctx: &Context<TargetKind>) -> Timestamp {
+/// has made charts for the Target, and so has seen the time before the restore. Nor does any edit before a renewal count, because
+/// another management cluster may have been in charge until then.
+fn restored_before(ctx: &Context<TargetKind>, target: &CachedTarget) -> Timestamp {
     let (app, now) = (&ctx.app, ctx.app.clock.wall_exact());
-    if ctx.memory().core.has_assigned() {
+    let is_renewed = target.status.get().writer.is_some_and(|it| target.had_id(&it));
+    if is_renewed || ctx.memory().core.has_assigned() {
         return now;
     }
     now.saturating_sub(app.now().duration_since(app.began())).unwrap_or(now)

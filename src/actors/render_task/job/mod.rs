@@ -1,11 +1,12 @@
 //! A render job: turns the spec of one RenderTask into a chart in the registry.
 //!
-//! The steps: render, request a ticket from the artifact's actor, read the task again, check the tag, sign and push if
-//! needed, report to the artifact's actor. The job occupies a render slot, but does not block a reconcile. Its ticket is
-//! returned however the job ends.
+//! The steps: render, request a ticket from the artifact's actor, read the task again, check who is in charge, check the
+//! tag, sign and push if needed, report to the artifact's actor. The job occupies a render slot, but does not block a
+//! reconcile. Its ticket is returned however the job ends.
 
 mod push;
 mod sign;
+mod takeover;
 
 use std::sync::{Arc, Mutex, PoisonError};
 

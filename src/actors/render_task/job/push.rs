@@ -20,6 +20,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
+use super::takeover::Tag;
 use super::{ChartJob, ReadyChart};
 use crate::actors::shared::error::JobEnd;
 use crate::actors::shared::{access, signing};
@@ -97,7 +98,10 @@ impl Push {
         endpoint: &Endpoint,
         keys: Option<&TargetKeys>,
     ) -> Result<(Digest, Option<StoredSignatures>), JobEnd> {
-        let existing = self.existing_chart(endpoint).await?;
+        let existing = match self.ensure_in_charge(endpoint).await? {
+            Tag::Free => None,
+            Tag::Unknown => self.existing_chart(endpoint).await?,
+        };
         let chart = existing.as_ref().map_or(&self.chart.artifact, |existing| &existing.content);
         let signatures = match keys {
             Some(keys) => Some(self.sign(endpoint, keys, chart, existing.is_some()).await?),

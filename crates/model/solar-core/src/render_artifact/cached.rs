@@ -7,10 +7,11 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 use solar_api::conditions::{render_task, summary};
 
+use super::marks::Mark;
 use crate::charts::coordinates::Coordinates;
 use crate::charts::layout;
 use crate::discovery::{COPY_TAG_PREFIX, Location};
-use crate::naming::object::{Meta, ObjectName, creation_time};
+use crate::naming::object::{Meta, ObjectName, annotation, creation_time};
 use crate::reporting::condition::{self, Wanted};
 use crate::reporting::summary::Summary;
 use crate::store::actor::ActorKind;
@@ -37,11 +38,21 @@ pub struct CachedRenderArtifact {
     pub render_task: Box<str>,
     /// The Registry whose credentials are used to delete the tag.
     pub registry: Option<ObjectName>,
+    /// For a bootstrap chart, the id that its Target had as a writer.
+    pub writer: Option<Arc<str>>,
+    /// The mark that keeps its tag.
+    pub mark: Option<Box<Mark>>,
     /// Status as stored.
     pub status: Packed<api::RenderArtifactStatus>,
 }
 
 impl CachedRenderArtifact {
+    /// Returns whether it represents a bootstrap chart.
+    pub fn is_bootstrap(&self) -> bool {
+        layout::parse_bootstrap_tag(&self.coordinates.tag).is_some()
+            && layout::chart_name(&self.coordinates.chart_path()).starts_with("bootstrap-")
+    }
+
     /// Returns whether the registry has accepted the deletion of the tag, and may carry it out at any time.
     pub fn is_deletion_pending(&self) -> bool {
         let cleanup = api::conditions::oci_cleanup::TYPE;
@@ -165,6 +176,9 @@ impl From<&api::RenderArtifact> for CachedRenderArtifact {
             coordinates: Arc::new(coordinates),
             render_task: spec.render_task_ref.as_str().into(),
             registry: spec.registry_ref.as_ref().map(|reference| ObjectName::referred(reference, namespace)),
+            writer: annotation(&artifact.metadata, api::names::WRITER_ANNOTATION).map(Into::into),
+            mark: annotation(&artifact.metadata, api::names::REPLACED_ANNOTATION)
+                .map(|it| Box::new(Mark::parse(&it))),
             status: artifact.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }
@@ -181,6 +195,7 @@ impl CachedObject for CachedRenderArtifact {
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.meta.name);
         with.coordinates(&mut self.coordinates);
+        self.writer.iter_mut().for_each(|writer| with.text(writer));
         self.registry.iter_mut().for_each(|name| with.name(name));
     }
     fn index(&self) -> Vec<IndexKey> {
@@ -194,6 +209,10 @@ impl CachedObject for CachedRenderArtifact {
         keys.extend(super::copies::index(self));
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(IndexKey::into_another(&self.meta.name, self.registry.as_ref()));
+        if let Some(registry) = &self.registry {
+            keys.extend(self.is_bootstrap().then(|| IndexKey::bootstraps(namespace, registry)));
+            keys.extend(self.mark.is_some().then(|| IndexKey::marked(namespace, registry)));
+        }
         if self.meta.terminating {
             // A new Registry for this host may have the credentials that the cleanup needs.
             let near = [Some(namespace), self.registry.as_ref().map(|name| &name.namespace)];

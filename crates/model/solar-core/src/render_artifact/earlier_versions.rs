@@ -75,7 +75,7 @@ fn version(artifact: &CachedRenderArtifact) -> Option<i64> {
 }
 
 /// Returns whether the tag of `artifact` will be deleted, because no Target keeps it.
-fn is_leaving(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
+pub(super) fn is_leaving(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
     let mut bindings = cache.render_bindings.by(&IndexKey::Artifact(artifact.meta.name.clone()));
     artifact.meta.has_finalizer(RENDER_ARTIFACT_FINALIZER)
         && bindings.all(|binding| {

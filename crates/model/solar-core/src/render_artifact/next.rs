@@ -5,11 +5,13 @@ use std::time::Duration;
 
 use super::cleanup::Cleanup;
 use super::earlier_versions::{earlier_version, unreported_failure};
+use super::marks::{self, Mark};
 use super::memory::ArtifactMemory;
 use super::options::ArtifactOptions;
 use super::pruning::{remember_binding, wait_for_owner};
 use super::requests::pin;
 use super::same_tag::{duplicate, is_deleted_elsewhere};
+use super::takeover::awaits_witnesses;
 use super::view::View;
 use crate::charts::oci_name;
 use crate::naming::object::ObjectName;
@@ -28,6 +30,9 @@ const ADDRESS_DELAY: Duration = Duration::from_secs(10);
 /// How often the newest bootstrap chart checks whether a Target has bound an earlier one again.
 const ORDER_CHECK: Duration = Duration::from_secs(30);
 
+/// How often an artifact checks whether others have copied its mark, or have asked who is in charge. Neither wakes it.
+const OTHERS_CHECK: Duration = Duration::from_secs(2);
+
 /// Why a tag is not deleted.
 pub const FOREIGN_CHART: &str = "the tag holds a chart that another client pushed";
 
@@ -40,6 +45,8 @@ pub enum ArtifactStep {
     ReadDeleted,
     /// Add the finalizer `render-artifact-finalizer`.
     AddFinalizer,
+    /// Set the annotation that keeps the tag.
+    SetMark(Mark),
     /// Set `status.chartURL`, and the conditions that follow from the rest of the status.
     SetChartUrl(String),
     /// Record in the status whether the tag holds a chart that another client pushed.
@@ -86,6 +93,9 @@ pub fn next(
     // This comes first, because the tag may only be deleted if no other client has pushed to it.
     if let Some(is_overwritten) = unrecorded_overwrite(view, memory) {
         return ArtifactStep::SetOverwritten(is_overwritten);
+    }
+    if let Some(mark) = view.artifact.as_ref().and_then(|it| marks::owed(cache, it)) {
+        return ArtifactStep::SetMark(mark);
     }
     // This comes before the owners, so that a lagging watch does not delay the status.
     let address_due = match owed_address(view, memory) {
@@ -280,6 +290,9 @@ fn terminating(
     if !artifact.meta.has_finalizer(RENDER_ARTIFACT_FINALIZER) {
         return ArtifactStep::Wait(None);
     }
+    if view.bindings.is_empty() && marks::unaware(cache, artifact).next().is_some() {
+        return ArtifactStep::Wait(Some(now + OTHERS_CHECK));
+    }
     if memory.life.cleanup == Cleanup::Done {
         // A deletion without a response may still take effect. It must not hit a tag that is pushed for a new artifact.
         return wait_for_writes(memory, now).unwrap_or(ArtifactStep::RemoveFinalizer);
@@ -313,6 +326,9 @@ fn terminating(
     if let Some(what) = artifact.foreign_content() {
         return ArtifactStep::SkipTag(format!("the tag holds {what}"));
     }
+    if let Some(why) = marks::kept_by_mark(cache, artifact) {
+        return ArtifactStep::SkipTag(why);
+    }
     if artifact.is_overwritten() && artifact.status.get().signatures.is_empty() {
         return ArtifactStep::SkipTag(FOREIGN_CHART.to_owned());
     }
@@ -325,6 +341,7 @@ fn terminating(
     }
     match earlier_of_waits(memory, now) {
         Some(until) => ArtifactStep::Wait(Some(until)),
+        None if awaits_witnesses(cache, artifact) => ArtifactStep::Wait(Some(now + OTHERS_CHECK)),
         None => ArtifactStep::DeleteTag,
     }
 }

@@ -1,6 +1,6 @@
 //! The actors that a change of a RenderArtifact affects.
 
-use super::earlier_versions;
+use super::{earlier_versions, marks};
 use crate::relations::protection::Protected;
 use crate::render_artifact::{self, CachedRenderArtifact, RENDER_ARTIFACT};
 use crate::render_task::RENDER_TASK;
@@ -8,6 +8,7 @@ use crate::store::actor::ActorKind;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
+use crate::targets::TARGET;
 
 impl Triggers for CachedRenderArtifact {
     const STATUS_OWNER: Option<ActorKind> = Some(RENDER_ARTIFACT);
@@ -41,6 +42,9 @@ impl Triggers for CachedRenderArtifact {
         if let (Some(deleted), None) = (old, new) {
             super::copies::wake(cache, deleted, to);
         }
+        if old.and_then(|it| it.mark.as_ref()) != new.and_then(|it| it.mark.as_ref()) {
+            wake_for_mark(cache, old, new, to);
+        }
         let digest = |artifact: &Self| artifact.status.get().digest;
         if has_changed || old.and_then(digest) != new.and_then(digest) {
             for binding in cache.render_bindings.by(&IndexKey::Artifact(name.clone())) {
@@ -51,5 +55,24 @@ impl Triggers for CachedRenderArtifact {
             }
         }
         protect(to, Protected::Registry, old, new, |artifact| artifact.registry.clone());
+    }
+}
+
+/// Adds the artifact, those that have to copy its mark, and the Target that a finding stops, with its tasks.
+fn wake_for_mark(
+    cache: &Cache,
+    old: Option<&CachedRenderArtifact>,
+    new: Option<&CachedRenderArtifact>,
+    to: &mut Affected,
+) {
+    if let Some(new) = new {
+        add(to, RENDER_ARTIFACT, &new.meta.name);
+        marks::unaware(cache, new).for_each(|it| add(to, RENDER_ARTIFACT, &it.meta.name));
+    }
+    for target in old.into_iter().chain(new).filter_map(marks::own_target) {
+        add(to, TARGET, &target);
+        for task in cache.render_tasks.by(&IndexKey::Owner(target)) {
+            add(to, RENDER_TASK, &task.meta.name);
+        }
     }
 }

@@ -18,6 +18,7 @@ use crate::store::footprint;
 use crate::store::interner::Interner;
 use crate::store::packed::Packed;
 use crate::store::table::{CachedObject, IndexKey};
+use crate::targets::CachedTarget;
 use crate::time::interruption;
 
 /// The actors of RenderTasks.
@@ -30,8 +31,8 @@ pub struct BootstrapFacts {
     pub removed: Arc<[RemovedRelease]>,
     /// What the chart records about its writer and its cluster.
     pub record: Arc<api::ChartRecord>,
-    /// Whether its owner has created it. A restored task belongs to a Target object that has not.
-    pub is_original: bool,
+    /// Whether its owner has created it. This only counts for tasks from before template version 8, which name no writer.
+    is_original: bool,
     /// Whether its userdata has the values that its entries take. Otherwise the chart cannot be rendered.
     pub has_values: bool,
 }
@@ -99,6 +100,21 @@ impl CachedRenderTask {
     /// Returns the name of a bootstrap chart.
     pub fn bootstrap_name(&self) -> &str {
         self.former_name.as_deref().unwrap_or_else(|| layout::chart_name(&self.coordinates.repository))
+    }
+
+    /// Returns whether `target` has made this bootstrap chart under its present id. It has not made a restored one.
+    pub fn is_written_by(&self, target: &CachedTarget) -> bool {
+        let Some(facts) = &self.bootstrap else { return false };
+        let is_owner = || self.controller.as_ref().is_some_and(|owner| owner.uid == target.meta.uid);
+        match &facts.record.writer {
+            Some(writer) => *writer == target.writer(),
+            None => facts.is_original && is_owner() && target.renewal.is_none(),
+        }
+    }
+
+    /// Returns whether `target` has made this bootstrap chart, and has got another id since.
+    pub fn precedes_renewal(&self, target: &CachedTarget) -> bool {
+        self.bootstrap.as_ref().and_then(|it| it.record.writer.as_ref()).is_some_and(|it| target.had_id(it))
     }
 
     /// Returns the records of removals in a bootstrap chart.

@@ -9,11 +9,12 @@ use solar_api::{RenderTaskStatus, RenderTaskType, Target};
 use super::memory::{DIGEST_LAG, Pause, Submission, TaskMemory};
 use super::status::{failure, has_failed_finally, is_true, set, write, write_result};
 use crate::registry::SigningSecret;
-use crate::render_artifact::CachedRenderArtifact;
+use crate::render_artifact::{self, CachedRenderArtifact};
 use crate::render_task::CachedRenderTask;
 use crate::reporting::condition;
 use crate::reporting::event::NewEvent;
 use crate::store::cache::Cache;
+use crate::targets::CachedTarget;
 use crate::time::moment::Moment;
 
 /// The value of `status.attempts` that marks a failure as final.
@@ -273,6 +274,22 @@ pub fn is_lost(cache: &Cache, task: &CachedRenderTask) -> bool {
 /// Returns whether a Target controls `task` by its owner reference.
 pub fn is_owned_by_target(task: &CachedRenderTask) -> bool {
     task.controller.as_ref().is_some_and(|owner| *owner.kind == *<Target as kube::Resource>::kind(&()))
+}
+
+/// Returns the Target that controls `task`.
+pub fn owning_target<'a>(cache: &'a Cache, task: &CachedRenderTask) -> Option<&'a CachedTarget> {
+    let owner = task.controller.as_ref().filter(|_| is_owned_by_target(task))?;
+    cache
+        .targets
+        .get(&task.meta.name.sibling(&*owner.name))
+        .map(AsRef::as_ref)
+        .filter(|it| it.meta.uid == owner.uid)
+}
+
+/// Returns whether `task` must not push: its Target is replaced, or has planned it without the charts of another writer.
+pub fn is_stopped(cache: &Cache, task: &CachedRenderTask) -> bool {
+    owning_target(cache, task)
+        .is_some_and(|target| task.precedes_renewal(target) || render_artifact::is_replaced(cache, target))
 }
 
 /// Returns the Secret that signs the chart of `task`. Only the bootstrap charts of Targets are signed.

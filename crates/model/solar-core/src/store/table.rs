@@ -70,6 +70,10 @@ pub enum IndexKey {
     ChartsOf(ObjectName),
     /// The same for its copies from a Helm repository.
     CopiesOf(ObjectName),
+    /// The RenderArtifacts of bootstrap charts with this namespace and Registry.
+    Bootstraps(Box<(Arc<str>, ObjectName)>),
+    /// The RenderArtifacts with this namespace and Registry that have a [mark](crate::render_artifact::Mark).
+    Marked(Box<(Arc<str>, ObjectName)>),
     /// ReleaseBindings that this Profile created.
     Profile(ObjectName),
     /// ReferenceGrants for objects of this namespace.
@@ -119,6 +123,16 @@ impl IndexKey {
     /// [`Self::Repository`].
     pub fn repository(namespace: &Arc<str>, repository: &str) -> Self {
         Self::Repository(Box::new((namespace.clone(), repository.into())))
+    }
+
+    /// [`Self::Bootstraps`].
+    pub fn bootstraps(namespace: &Arc<str>, registry: &ObjectName) -> Self {
+        Self::Bootstraps(Box::new((namespace.clone(), registry.clone())))
+    }
+
+    /// [`Self::Marked`].
+    pub fn marked(namespace: &Arc<str>, registry: &ObjectName) -> Self {
+        Self::Marked(Box::new((namespace.clone(), registry.clone())))
     }
 
     /// [`Self::Holds`].

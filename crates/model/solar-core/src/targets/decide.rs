@@ -16,11 +16,11 @@ use super::next::wait::Wait;
 use super::past::Past;
 use super::past::precaution::Precaution;
 use super::report::installed::{self, Comparison};
-use super::report::{cause, condition_events, conditions, removing, signing, status};
+use super::report::{cause, condition_events, conditions, differences, removing, signing, status};
 use super::wanted::registry::{self, RenderRegistry};
 use super::wanted::releases::{self, Releases};
 use super::wanted::workloads;
-use super::{deletion, outdated};
+use super::{deletion, outdated, withdrawal};
 use crate::delivery::Delivery;
 use crate::naming::object::ObjectName;
 use crate::rollout;
@@ -110,15 +110,19 @@ fn next_status(
     owned: &Owned,
     examined: &Examined,
     bootstrap_chart: &BootstrapState,
+    announcement: Option<&BootstrapState>,
     installed: Option<&Comparison<'_>>,
 ) -> TargetStatus {
     let Examined { registry, past, decided: Decided { next, restores, .. }, .. } = examined;
-    let mut status = if view.target.suspended {
-        status::suspended(view, next)
+    let mut status = if past.is_replaced {
+        status::replaced(view)
+    } else if view.target.suspended {
+        status::suspended(view, past, next, announcement)
     } else {
         status::of(view, owned, past, registry, examined.parts(), bootstrap_chart)
     };
     status.restores.clone_from(restores);
+    differences::set(view, past, examined.parts(), &mut status);
     bootstrap::record::show(view, past, &mut status);
     removing::set(view, past, next, &mut status);
     signing::set_certificates(past, registry, &mut status);
@@ -142,11 +146,7 @@ fn steps_forward(
     bootstrap_chart: &BootstrapState,
     status: &TargetStatus,
 ) -> Vec<TargetStep> {
-    let mut steps = Vec::new();
-    if !view.target.meta.has_finalizer(solar_api::names::TARGET_FINALIZER) {
-        steps.push(TargetStep::AddFinalizer);
-    }
-    steps.extend(examined.registry.protect.clone().map(TargetStep::ProtectRegistry));
+    let mut steps = protections(view, &examined.registry);
     steps.extend(owned.sweep());
     steps.extend(owned.adopt());
     steps.extend(owned.copy_render_request(view));
@@ -159,12 +159,34 @@ fn steps_forward(
     steps
 }
 
+/// Returns the steps that precede anything that the Target creates.
+fn protections(view: &View<'_>, registry: &RenderRegistry) -> Vec<TargetStep> {
+    let is_open = !view.target.meta.has_finalizer(solar_api::names::TARGET_FINALIZER);
+    let own = is_open.then_some(TargetStep::AddFinalizer);
+    own.into_iter().chain(registry.protect.clone().map(TargetStep::ProtectRegistry)).collect()
+}
+
+/// Returns the steps of a suspended Target that may have to announce itself with `chart`.
+fn steps_to_announce(
+    view: &View<'_>,
+    registry: &RenderRegistry,
+    chart: &BootstrapState,
+    status: &TargetStatus,
+) -> Vec<TargetStep> {
+    let mut steps = if chart.wanted().is_some() { protections(view, registry) } else { Vec::new() };
+    steps.extend(chart.binding_step());
+    steps.extend(status::write(view, status));
+    steps.extend(chart.steps());
+    steps
+}
+
 fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
     let examined = Examined::of(view, owned);
     let Examined { registry, past, releases, release_charts, decided } = &examined;
     let Decided { next, timers, question, checked, .. } = decided;
+    let stands_still = view.target.suspended || past.is_replaced;
     if let Some(question) = question
-        && !view.target.suspended
+        && !stands_still
     {
         return Err(question.clone());
     }
@@ -173,12 +195,23 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
     let installed =
         installed::is_followed(view).then(|| Comparison::of(view, owned, past, parts, &bootstrap_chart));
     let ask_for_report = installed.as_ref().and_then(Comparison::ask_again);
-    let status = next_status(view, owned, &examined, &bootstrap_chart, installed.as_ref());
+    let announcement = usable
+        .filter(|_| view.target.suspended && !past.is_replaced)
+        .and_then(|registry| bootstrap::announcement::plan(view, owned, registry, past, &next.absent));
+    let mut status =
+        next_status(view, owned, &examined, &bootstrap_chart, announcement.as_ref(), installed.as_ref());
     let mut deliveries =
         installed.as_ref().map(|it| it.deliveries(&status, bootstrap_chart.is_pushed())).unwrap_or_default();
-    if view.target.suspended {
-        let steps = status::write(view, &status).into_iter().collect();
-        return Ok(TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() });
+    let withdrawn = withdrawal::plan(view, owned, past, &mut status);
+    if stands_still || !withdrawn.is_empty() {
+        let announcement = announcement.filter(|_| withdrawn.is_empty());
+        let wake_after =
+            earliest([ask_for_report, announcement.as_ref().and_then(BootstrapState::ask_again)]);
+        let steps = match &announcement {
+            Some(chart) => steps_to_announce(view, registry, chart, &status),
+            None => status::write(view, &status).into_iter().chain(withdrawn).collect(),
+        };
+        return Ok(TargetPlan { steps, deliveries, wake_after, ..TargetPlan::default() });
     }
 
     let mut steps = steps_forward(view, owned, &examined, &bootstrap_chart, &status);

@@ -12,7 +12,7 @@
 //! | `decide` | the order of a decision |
 //! | `state`, `bookkeeping` | what the actor keeps between reconciles, and the writes that may wait |
 //! | `triggers` | the actors that a change of a Target affects |
-//! | `outdated`, `deletion` | charts and tasks to delete |
+//! | `outdated`, `withdrawal`, `deletion` | charts and tasks to delete |
 //! | `preview` | what the Target would install, for `plan` |
 //! | `report/` | status, conditions and events |
 //! | `bootstrap/` | the facts for the rules, and the progress of the bootstrap chart |
@@ -36,6 +36,7 @@ mod report;
 mod state;
 mod triggers;
 mod wanted;
+mod withdrawal;
 
 pub use base::acceptance::{Acceptance, SentAcceptances};
 pub use base::begun::Begun;

@@ -110,6 +110,8 @@ struct Refused {
 /// What a Target's actor keeps between reconciles, even when one fails.
 #[derive(Debug, Default)]
 pub struct TargetState {
+    /// [`CachedTarget::renewal`] at the last plan.
+    renewal: Option<Box<str>>,
     history: Option<History>,
     /// What the cluster runs, and the lowest bootstrap version whose task supersedes that.
     known: Option<(Known, i64)>,
@@ -227,6 +229,10 @@ impl TargetState {
         let tasks: TasksByUid<'_> = tasks.map(|task| (&*task.meta.uid, &**task)).collect();
         if self.history.take_if(|history| history.former_names != target.former_names).is_some() {
             self.known = None;
+        }
+        if self.renewal != target.renewal {
+            // Another writer may have pushed charts since the last look-up.
+            (self.renewal, self.history, self.known) = (target.renewal.clone(), None, None);
         }
         let given = self.given.map_or(0, |given| given.version);
         self.later.take_if(|(version, registry)| *version <= given || *registry != target.registry);

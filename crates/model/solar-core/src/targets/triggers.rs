@@ -53,6 +53,12 @@ impl Triggers for CachedTarget {
         {
             add(to, TARGET, &name);
         }
+        if old.zip(new).is_some_and(|(old, new)| old.renewal != new.renewal) {
+            // The tasks of a replaced Target wait for this.
+            for task in cache.render_tasks.by(&IndexKey::Owner(name.clone())) {
+                add(to, RENDER_TASK, &task.meta.name);
+            }
+        }
         wake_for_holds(cache, old, new, to);
         wake_for_silence(cache, old, new, to);
         wake_rollouts_of(cache, &name, to);

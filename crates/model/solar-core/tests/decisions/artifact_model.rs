@@ -569,6 +569,7 @@ impl Model {
             ArtifactStep::Read => self.read(),
             ArtifactStep::ReadDeleted => self.read_deleted(),
             ArtifactStep::AddFinalizer
+            | ArtifactStep::SetMark(_)
             | ArtifactStep::SetOverwritten(_)
             | ArtifactStep::ClearCleanupFailure
             | ArtifactStep::SetCleanupFailure(_)

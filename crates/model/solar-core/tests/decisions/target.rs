@@ -2178,9 +2178,13 @@ fn objects_of_a_restored_backup_are_adopted_and_not_created_again() {
     model.restore();
     model.settle();
     assert_eq!(model.verdict(BERLIN, "Ready"), "True/Ready");
-    assert_eq!(model.tags, tags, "including the versions for a rollback");
-    assert_eq!(model.tasks.keys().cloned().collect::<Vec<_>>(), tasks);
-    assert_eq!(model.status(BERLIN).bootstrap_version, 2);
+    let added: Vec<_> = model.tags.keys().filter(|it| !tags.contains_key(it)).map(|it| &*it.tag).collect();
+    assert_eq!(added, ["v0.0.3"], "the new writer announces itself");
+    assert_eq!(model.tags.len(), tags.len() + 1, "including the versions for a rollback");
+    let tags = model.tags.clone();
+    let created = model.tasks.iter().filter(|(name, _)| !tasks.contains(name));
+    assert_eq!(created.map(|(_, task)| &*task.spec.tag).collect::<Vec<_>>(), ["v0.0.3"]);
+    assert_eq!(model.status(BERLIN).bootstrap_version, 3);
     let owned =
         |owners: &Option<Vec<OwnerReference>>| owners.as_ref().is_some_and(|owners| owners.len() == 1);
     assert!(model.tasks.values().all(|task| owned(&task.metadata.owner_references)));
@@ -2218,8 +2222,9 @@ fn a_target_restored_before_its_release_bindings_keeps_its_charts() {
     model.release_bindings = bindings;
     model.settle();
     assert_eq!(model.verdict(BERLIN, "Ready"), "True/Ready");
-    assert_eq!(model.tags, tags);
-    assert_eq!(model.status(BERLIN).bootstrap_version, 1);
+    assert!(tags.iter().all(|(tag, digest)| model.tags.get(tag) == Some(digest)));
+    assert_eq!(model.tags.len(), tags.len() + 1, "the new writer announces itself");
+    assert_eq!(model.status(BERLIN).bootstrap_version, 2);
 }
 
 #[test]

@@ -215,6 +215,11 @@ pub fn of(explanation: &Explanation) -> Advice {
             CHECK_CONTROLLER.to_owned(),
             "troubleshoot#no-controller-is-running",
         ),
+        (_, bootstrap_ready::REPLACED) => (
+            "Use the other management cluster. Only if this one should be in charge again, see what it takes to get the fleet back.",
+            "solar-controller recover --dry-run".to_owned(),
+            page,
+        ),
         (_, ready::SUSPENDED) => {
             ("Resume it.", format!("solar-controller resume {}", word(&name.to_string())), page)
         }

@@ -87,6 +87,11 @@ impl CachedTarget {
         writer_id(&self.meta.uid, self.renewal.as_deref())
     }
 
+    /// Returns whether `writer` is an earlier id of this object.
+    pub fn had_id(&self, writer: &str) -> bool {
+        writer.split('.').next() == Some(&self.meta.uid) && writer != self.writer()
+    }
+
     /// Returns why the stored status holds `release`, if it does.
     pub fn hold_of(&self, release: &ObjectName) -> Option<HoldReason> {
         let at = self.holds.partition_point(|(name, _)| name < release);

@@ -240,7 +240,17 @@ pub(crate) fn plan(
     if let Some(excess) = view.target.excess {
         return BootstrapState::Oversized(excess);
     }
-    let with = |userdata| with_userdata(view, owned, registry, past, parts, userdata);
+    let NextChart { entries, removed, absent, dropped, .. } = parts.next;
+    let with = |userdata| {
+        let is_superseded = userdata != view.target.userdata || parts.release_charts.is_superseded();
+        of_input(
+            view,
+            owned,
+            registry,
+            past,
+            &Input { entries, removed, absent, dropped, userdata, is_superseded },
+        )
+    };
     let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);
     let begun =
         begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.progress.is_begun()));
@@ -252,16 +262,24 @@ pub(crate) fn plan(
     }
 }
 
-/// Determines the state of the chart with this userdata.
-fn with_userdata(
+/// What a chart is made of. The first four fields are those of [`NextChart`].
+pub(super) struct Input<'a> {
+    pub(super) entries: &'a BTreeMap<String, api::BootstrapRelease>,
+    pub(super) removed: &'a [api::RemovalRecord],
+    pub(super) absent: &'a [String],
+    pub(super) dropped: &'a [ObjectName],
+    pub(super) userdata: PayloadHash,
+    pub(super) is_superseded: bool,
+}
+
+/// Determines the state of the chart with this input.
+pub(super) fn of_input(
     view: &View<'_>,
     owned: &Owned,
     registry: &CachedRegistry,
     past: &Past,
-    parts: Parts<'_>,
-    userdata: PayloadHash,
+    &Input { entries, removed, absent, dropped, userdata, is_superseded }: &Input<'_>,
 ) -> BootstrapState {
-    let NextChart { entries, removed, absent, dropped, .. } = parts.next;
     let name = view.target.bootstrap_name();
     let record = record::of(view, past);
     let input = content::bootstrap_input(&name, entries, removed, &record, userdata);
@@ -290,10 +308,10 @@ fn with_userdata(
         version,
         content: state.create.then(|| Content {
             releases: entries.clone(),
-            removed: removed.clone(),
-            held: absent.clone(),
+            removed: removed.to_vec(),
+            held: absent.to_vec(),
             record: Arc::new(record),
-            dropped: dropped.clone(),
+            dropped: dropped.to_vec(),
             bindings: KnownBindings::of(view.cache, &view.target.meta.name),
             earlier: past.installation().cloned(),
         }),
@@ -303,7 +321,7 @@ fn with_userdata(
         state,
         skipped,
         userdata,
-        is_superseded: userdata != view.target.userdata || parts.release_charts.is_superseded(),
+        is_superseded,
     }))
 }
 

@@ -6,7 +6,9 @@
 //! | `lookups` | the answers to what the rules ask about other objects |
 //! | `record` | what the chart records about its writer and its cluster |
 //! | `chart` | the version and the progress of the chart |
+//! | `announcement` | the chart of a suspended Target that is a new writer |
 
+pub(super) mod announcement;
 pub(super) mod chart;
 mod lookups;
 pub(super) mod record;
@@ -16,7 +18,8 @@ use std::time::Duration;
 use solar_api::{NoticedRestore, TargetValues};
 
 use self::lookups::Lookups;
-use crate::naming::hash::{ContentHash, PayloadHash};
+use crate::delivery::Finding;
+use crate::naming::hash::PayloadHash;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
 use crate::rollout;
@@ -82,6 +85,10 @@ pub(crate) fn decide(
             likeness: chart.zip(last).and_then(|(chart, last)| likeness(view, chart, values.as_ref(), last)),
             values,
             probation: baseline::probation(view, past, bound),
+            is_only_compared: releases
+                .baselines
+                .get(release)
+                .is_some_and(|it| it.finding == Finding::Undecided),
             has_limits: bound.grant.is_some(),
             bound_since: bound.binding.created,
             is_binding_edited: bound.binding.meta.generation != 1,
@@ -132,7 +139,7 @@ fn obstacle(
     Some((Cause::Contradicts, objection))
 }
 
-/// Compares a `chart` and the `values` from the Target with the entry `last`, if that is ahead of a restore.
+/// Compares a `chart` and the `values` from the Target with the entry `last`, if that is ahead of a restore or a rebuild.
 fn likeness(
     view: &View<'_>,
     chart: &ReleaseChart,
@@ -153,7 +160,7 @@ fn likeness(
     });
     let is_higher = baseline::chart(bound).is_some_and(|new| baseline::is_behind(last, &new));
     Some(Likeness {
-        is_running: last.content() == Some(ContentHash::of(chart.state.chart.content)) && has_its_values,
+        is_running: last.content().is_some_and(|it| chart.has_content(&it)) && has_its_values,
         continues_rollout: is_on_a_target
             && has_its_values
             && entry.settings_hash == Some(chart.settings_hash())

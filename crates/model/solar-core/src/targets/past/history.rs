@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
+use super::takeover::{Found, FoundChart, Mark, Origin};
 use super::{predecessors, provenance};
 use crate::charts::layout;
 use crate::delivery::hold_reason::HoldReason;
@@ -71,44 +72,65 @@ impl HistoryLookUp {
         Self { address, former_names: target.former_names.clone(), highest, known }
     }
 
-    /// Marks the workloads that have changed since the last chart that `target` knows, if a later one was found. All objects of the
-    /// backup were edited before `since`.
+    /// Marks the workloads that have changed since the last chart that `target` knows, or that another management cluster has
+    /// delivered. If the objects come from a backup, all of them were edited before `since`.
     pub fn mark_later(&mut self, cache: &Cache, target: &CachedTarget, since: Timestamp) {
         let Some(found) = &mut self.known.installation else { return };
-        let own = Self::of_own_tasks(cache, target);
-        let stored = layout::assigned_version(target.status.get().bootstrap_version);
+        let (own, status) = (Self::of_own_tasks(cache, target), target.status.get());
+        // The status also counts charts that were never pushed, and a successor may have used their versions.
+        let is_of_successor = own.as_ref().and_then(|it| it.record.writer.as_ref()).is_some_and(|writer| {
+            found.record.replaced.contains(writer) && found.record.writer != Some(target.writer())
+        });
+        let stored = if is_of_successor { 0 } else { layout::assigned_version(status.bootstrap_version) };
         let version = own.as_ref().map_or(0, |it| it.version);
         let is_later =
             provenance::is_later(found.version, stored.max(version), target.meta.restored.is_some());
-        // The backup lacks a Target that has joined after it, so only the other Targets can tell.
-        let is_suspect = |entry: &InstalledRelease| {
-            is_later || is_held_elsewhere_after_restore(cache, &target.meta.name, &entry.release())
+        let chart = match own {
+            _ if is_later => FoundChart::Later,
+            None if status.chart_url.is_none() => FoundChart::OfPredecessor,
+            _ => FoundChart::Known,
         };
-        if !is_later && !found.releases.iter().any(is_suspect) {
+        let mark = |entry: &InstalledRelease| {
+            let release = entry.release();
+            let found = Found {
+                chart,
+                origin: Origin::of(cache, target, &release),
+                is_held_elsewhere: is_held_elsewhere_after_restore(cache, &target.meta.name, &release),
+                is_recent: cache.releases.get(&release).is_some_and(|it| it.created >= since.as_second()),
+            };
+            found.mark()
+        };
+        if !is_later && found.releases.iter().all(|it| mark(it).is_none()) {
             return;
         }
         let found = Arc::make_mut(found);
-        let second = if is_later { since.as_second().max(target.created) } else { since.as_second() };
-        let since = Timestamp::from_second(second).unwrap_or(since);
+        let created = Timestamp::from_second(target.created).unwrap_or(since);
+        let since = Timestamp::from_second(since.as_second()).unwrap_or(since);
         let own = own.map(|it| it.releases).unwrap_or_default();
         for entry in &mut found.releases {
-            if is_suspect(entry)
-                && !own.iter().any(|it| !it.presence().is_dropped() && accounts_for(it, entry))
-            {
-                entry.set_ahead_since(since);
+            match mark(entry) {
+                _ if own.iter().any(|it| !it.presence().is_dropped() && accounts_for(it, entry)) => {}
+                Some(Mark::LaterThanTarget) => entry.set_ahead_since(since.max(created), false),
+                Some(Mark::RestoredRelease) => entry.set_ahead_since(since, false),
+                Some(Mark::TakenOver) => entry.set_ahead_since(created, true),
+                None => {}
             }
         }
         for record in
             Arc::make_mut(&mut found.removed).iter_mut().filter(|it| is_later && it.after_version >= version)
         {
-            record.ahead_since = Some(since.as_second());
+            record.ahead_since = Some(since.max(created).as_second());
         }
     }
 
     /// Returns the version of the newest chart of the Targets with this `name` that tasks describe, also deleted ones; 0 if there is
     /// none. Nothing is lost if the registry cannot show a chart up to that version.
     pub fn known_without_registry(cache: &Cache, name: &ObjectName) -> i64 {
-        newest(cache, name, None).map_or(0, |installation| installation.version)
+        // A task whose tag was overwritten counts, too: its Target knows that the tag is foreign.
+        let tasks =
+            cache.render_tasks.by(&IndexKey::Owner(name.clone())).filter(|task| task.bootstrap.is_some());
+        let versions = tasks.filter_map(|task| layout::parse_bootstrap_tag(&task.coordinates.tag));
+        versions.chain(cache.predecessors().installation(name).map(|it| it.version)).max().unwrap_or(0)
     }
 
     /// Returns what the tasks of this Target object say that its cluster runs.
@@ -122,7 +144,7 @@ impl HistoryLookUp {
     }
 }
 
-/// Returns whether another Target than `own` holds `release`, because a restore has taken that back.
+/// Returns whether another Target than `own` holds `release`, because it differs after a restore or a rebuild.
 pub(crate) fn is_held_elsewhere_after_restore(cache: &Cache, own: &ObjectName, release: &ObjectName) -> bool {
     cache.targets.by(&IndexKey::holds(HoldReason::Restored, release)).any(|it| it.meta.name != *own)
 }

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | this one | [`Past`]: what it runs, according to the tasks and to the memory of the actor |
 //! | `provenance` | all signs of a restore or a rebuild, side by side |
+//! | `takeover` | whether the chart of a predecessor comes from another management cluster |
 //! | `precaution` | when the registry is read without a new chart |
 //! | `history`, `predecessors` | what the registry and deleted Targets say, which the actor remembers |
 //! | `restored`, `restore_labels`, `restores` | restored objects, their labels, and the restores that concern the Target |
@@ -15,6 +16,7 @@ pub(super) mod provenance;
 pub mod restore_labels;
 pub(super) mod restored;
 pub(super) mod restores;
+mod takeover;
 
 use std::sync::Arc;
 
@@ -47,6 +49,12 @@ pub(crate) struct Past {
     pending: Vec<Arc<CachedRenderTask>>,
     newest: Option<Arc<CachedRenderTask>>,
     has_chart_url: bool,
+    /// Whether this writer has made the last pushed chart.
+    has_own_push: bool,
+    /// Whether another management cluster has taken over, so that the cluster runs its charts.
+    pub(crate) is_replaced: bool,
+    /// The second up to which bindings have come with a rebuild of the management cluster.
+    takeover_time: Option<i64>,
     pub(crate) provenance: Provenance,
 }
 
@@ -72,15 +80,29 @@ impl Past {
             condition::is_true(&task.status.get().conditions, JOB_SUCCEEDED)
                 || signed_url.is_some_and(|url| *url == task.coordinates.chart_url())
         });
-        Self {
+        let past = Self {
             provenance: Provenance::of(view, &status, owned, installation.as_ref(), version_of_tasks),
             installation,
             complete_up_to: complete.max(known.map(|it| it.up_to)).unwrap_or(-1),
+            has_own_push: owned::newest(&pushed).is_some_and(|task| task.is_written_by(view.target)),
+            is_replaced: crate::render_artifact::is_replaced(view.cache, view.target),
             pushed: owned::newest(&pushed).cloned(),
             pending,
             newest: owned::newest(owned.bootstraps()).cloned(),
             has_chart_url: status.chart_url.is_some(),
-        }
+            takeover_time: status.takeover_time.as_ref().map(|it| it.0.as_second()),
+        };
+        Self { takeover_time: takeover::bound_until(view, &past).or(past.takeover_time), ..past }
+    }
+
+    /// Returns the second up to which bindings have come with a rebuild of the management cluster.
+    pub(crate) fn takeover_time(&self) -> Option<i64> {
+        self.takeover_time
+    }
+
+    /// Returns whether a binding that was `created` in this second has come with such a rebuild.
+    pub(crate) fn is_of_rebuild(&self, created: i64) -> bool {
+        Some(created) <= self.takeover_time
     }
 
     /// Returns the joined charts, or `None` if the content of no chart is known.
@@ -169,7 +191,7 @@ impl Past {
     /// Returns whether only an outdated chart has `entry`. The last chart that this Target object has pushed is not outdated, even
     /// if a later one is waiting.
     pub(crate) fn is_outdated(&self, entry: &InstalledRelease) -> bool {
-        let own = self.pushed.as_ref().filter(|task| provenance::is_original(task));
+        let own = self.pushed.as_ref().filter(|_| self.has_own_push);
         let is_pushed =
             || own.is_some_and(|task| task.installs.iter().any(|it| it.repository == entry.repository));
         entry.presence().is_dropped() && !is_pushed()

@@ -5,15 +5,14 @@
 //!
 //! | sign | what it shows | answer |
 //! | --- | --- | --- |
-//! | 1. no task was created by this Target object | the tasks come from a backup | [`must_read_registry`](Provenance::must_read_registry), [`is_own`](Provenance::is_own) |
-//! | 2. a condition is older than the Target | the status comes from a backup | [`is_own`](Provenance::is_own) |
-//! | 3. the registry has a later chart than the tasks | the backup is outdated | [`is_ahead_of_tasks`](Provenance::is_ahead_of_tasks), [`found_version`](Provenance::found_version) |
-//! | 4. the status has a version that the actor has not assigned | a restored task came before the bindings, and was deleted | [`had_earlier_charts`](Provenance::had_earlier_charts) |
-//! | 5. the registry has charts | an earlier Target had this name | [`had_earlier_charts`](Provenance::had_earlier_charts) |
-//! | 6. an entry says `inherited` | an own chart has copied it from a found one | [`has_found`](Provenance::has_found) |
-//! | 7. a record of a removal says `inherited`, or is older than the Target | an earlier Target has removed that workload | [`predates`](Provenance::predates) |
-//! | 8. objects have the label of a restore | a restore has overwritten objects, which keep their uids | [`restores`](Provenance::restores) |
-//! | 9. the registry has a later chart than the tasks and the status | the objects are older than the workloads, even if nothing else shows a restore | [`is_later`], which gives entries and records their `aheadSince` |
+//! | 1. the tasks and the status name another writer | they come from a backup, or `recover` has renewed the writer | [`must_read_registry`](Provenance::must_read_registry), [`is_own`](Provenance::is_own) |
+//! | 2. the registry has a later chart than the tasks | the backup is outdated | [`is_ahead_of_tasks`](Provenance::is_ahead_of_tasks), [`found_version`](Provenance::found_version) |
+//! | 3. the status has a version that the actor has not assigned | a restored task came before the bindings, and was deleted | [`had_earlier_charts`](Provenance::had_earlier_charts) |
+//! | 4. the registry has charts | an earlier Target had this name | [`had_earlier_charts`](Provenance::had_earlier_charts) |
+//! | 5. an entry says `inherited` | an own chart has copied it from a found one | [`has_found`](Provenance::has_found) |
+//! | 6. a record of a removal says `inherited`, or is older than the Target | an earlier Target has removed that workload | [`predates`](Provenance::predates) |
+//! | 7. objects have the label of a restore | a restore has overwritten objects, which keep their uids | [`restores`](Provenance::restores) |
+//! | 8. the registry has a later chart than the tasks and the status | the objects are older than the workloads, even if nothing else shows a restore | [`is_later`], which gives entries and records their `aheadSince` |
 //!
 //! A snapshot of the API server's store only leaves the last sign. So each process reads the registry before its first chart for a Target,
 //! and sometimes as a [precaution](super::precaution).
@@ -22,7 +21,7 @@ use solar_api as api;
 
 use super::restores::Restores;
 use crate::charts::layout;
-use crate::render_task::{CachedRenderTask, InstalledRelease, RemovedRelease};
+use crate::render_task::{InstalledRelease, RemovedRelease};
 use crate::targets::base::installation::{Installation, version_of};
 use crate::targets::base::owned::Owned;
 use crate::targets::base::view::View;
@@ -38,19 +37,19 @@ enum Remembered {
     Found(Option<i64>),
 }
 
-/// What the bootstrap tasks in the cache show, for signs 1, 3 and 9.
+/// What the bootstrap tasks in the cache show, for signs 1, 2 and 8.
 #[derive(Debug, Default)]
 struct TaskFacts {
     /// The version of the newest chart.
     newest: Option<i64>,
-    /// The same among the tasks that this Target object has created.
+    /// The same among the tasks that this writer has created.
     newest_original: Option<i64>,
 }
 
-/// What the Target object shows, for signs 2, 4, 7 and 9.
+/// What the Target object shows, for signs 1, 3, 6 and 8.
 #[derive(Debug, Default)]
 struct TargetFacts {
-    /// The version in `status.chartURL`, unless the status comes from a backup.
+    /// The version in `status.chartURL`, if this writer has pushed it.
     published: Option<i64>,
     /// The version in `status.bootstrapVersion`.
     stored: i64,
@@ -60,7 +59,7 @@ struct TargetFacts {
     created: i64,
 }
 
-/// What the actor has done and read since it started, for signs 3, 4, 5 and 9. No backup contains it.
+/// What the actor has done and read since it started, for signs 2, 3, 4 and 8. No backup contains it.
 #[derive(Debug, Default)]
 struct ActorFacts {
     remembered: Remembered,
@@ -81,22 +80,15 @@ pub(crate) struct Provenance {
     pub(crate) restores: Restores,
 }
 
-/// Returns whether the Target object that owns a bootstrap `task` has also created it.
-pub(super) fn is_original(task: &CachedRenderTask) -> bool {
-    task.bootstrap.as_ref().is_some_and(|it| it.is_original)
-}
-
 /// Returns whether the chart with the version `found` is later than the objects of a Target, which know of version `own`. A Target
 /// that knows of none is new or comes from git, unless it has the label of a restore.
 pub(super) fn is_later(found: i64, own: i64, is_labelled: bool) -> bool {
     found > own && (own > 0 || is_labelled)
 }
 
-/// Returns the version in `status.chartURL`, unless the `status` is older than its Target.
-fn published(status: &api::TargetStatus, target_created: i64) -> Option<i64> {
-    let is_from_backup =
-        status.conditions.iter().any(|it| it.last_transition_time.0.as_second() < target_created);
-    let url = status.chart_url.as_ref().filter(|_| !is_from_backup)?;
+/// Returns the version in `status.chartURL`, if the `status` says that `writer` has pushed it.
+fn published(status: &api::TargetStatus, writer: &str) -> Option<i64> {
+    let url = status.chart_url.as_ref().filter(|_| status.writer.as_deref() == Some(writer))?;
     layout::parse_bootstrap_tag(url.rsplit(':').next()?)
 }
 
@@ -109,7 +101,7 @@ impl Provenance {
         installation: Option<&Installation>,
         of_tasks: Option<i64>,
     ) -> Self {
-        let originals = owned.tasks.iter().filter(|task| is_original(task));
+        let originals = owned.tasks.iter().filter(|task| task.is_written_by(view.target));
         let entries = installation.map_or(&[][..], |it| &it.releases);
         Self {
             newest: installation.map(|it| it.version),
@@ -118,7 +110,7 @@ impl Provenance {
                 newest_original: originals.filter_map(|task| version_of(task)).max(),
             },
             target: TargetFacts {
-                published: published(status, view.target.created),
+                published: published(status, &view.target.writer()),
                 stored: layout::assigned_version(status.bootstrap_version),
                 is_labelled: view.target.meta.restored.is_some(),
                 created: view.target.created,
@@ -263,7 +255,6 @@ mod tests {
             ("its tasks were deleted", "published=3 stored=3 assigned found=3", "own ahead found=3"),
             ("its last task was deleted", "tasks=3 original=3 stored=4 assigned found=4", "ahead found=4"),
             ("restored tasks", "tasks=3", "read"),
-            ("restored tasks, published again", "tasks=3 published=3", "own read"),
             ("restored tasks, and nothing later", "tasks=3 registry=3 found=3", "earlier found=3"),
             ("restored tasks, and the look-up is forgotten", "tasks=3 registry=3", "earlier"),
             ("an outdated backup", "tasks=3 registry=5 found=5", "ahead later earlier found=5"),
@@ -307,13 +298,9 @@ mod tests {
     }
 
     #[test]
-    fn a_status_that_is_older_than_its_target_has_published_nothing() {
-        let ready = json!({
-            "type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": "1970-01-01T00:01:40Z",
-        });
-        let status =
-            json!({ "chartURL": "oci://r.example:5000/edge/bootstrap-a:v0.0.3", "conditions": [ready] });
+    fn the_status_of_another_writer_has_published_nothing() {
+        let status = json!({ "chartURL": "oci://r.example:5000/edge/bootstrap-a:v0.0.3", "writer": "one" });
         let status = serde_json::from_value(status).unwrap();
-        assert_eq!([99, 100, 101].map(|created| published(&status, created)), [Some(3), Some(3), None]);
+        assert_eq!(["one", "two"].map(|writer| published(&status, writer)), [Some(3), None]);
     }
 }

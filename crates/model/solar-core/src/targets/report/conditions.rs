@@ -186,7 +186,7 @@ pub(crate) fn unknown_entry(release: &ObjectName) -> String {
     )
 }
 
-fn state_of_chart(bootstrap_chart: &BootstrapState) -> Wanted {
+pub(super) fn state_of_chart(bootstrap_chart: &BootstrapState) -> Wanted {
     use bootstrap_ready::{FAILED, READY, RENDERING, TYPE, WAITING};
     let preparing = || Wanted::no(TYPE, RENDERING, "The next bootstrap chart is being prepared");
     let bootstrap = match bootstrap_chart {

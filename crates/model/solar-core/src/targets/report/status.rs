@@ -1,5 +1,7 @@
 //! The status of a Target.
 
+use std::sync::Arc;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, installed, ready};
@@ -7,10 +9,12 @@ use solar_api::conditions::{bootstrap_ready, installed, ready};
 use super::{conditions, vanished};
 use crate::delivery::hold_reason::HoldReason;
 use crate::delivery::reasons::Need;
+use crate::render_task::CachedRenderTask;
 use crate::reporting::condition::{self, Status, Wanted};
 use crate::reporting::summary::Summary;
 use crate::targets::base::cached::CachedTarget;
 use crate::targets::base::held;
+use crate::targets::base::installation::version_of;
 use crate::targets::base::owned::Owned;
 use crate::targets::base::plan::TargetStep;
 use crate::targets::base::view::View;
@@ -73,7 +77,9 @@ pub fn has_current_chart(status: &api::TargetStatus) -> bool {
     let is_pushed = condition::find(&status.conditions, bootstrap_ready::TYPE)
         .is_some_and(|it| it.status == Status::True.as_str() || repeats_a_hold(status));
     ready.status == Status::True.as_str()
-        || is_pushed && !status.held.is_empty() && ready.reason != ready::SUSPENDED
+        || is_pushed
+            && !status.held.is_empty()
+            && ![ready::SUSPENDED, bootstrap_ready::REPLACED].contains(&&*ready.reason)
 }
 
 /// Returns whether `BootstrapReady` in a stored status only repeats why one workload cannot leave. The charts go on then.
@@ -126,6 +132,7 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
         && failure(&status.conditions).is_none()
         && stored.chart_url == status.chart_url
         && stored.held == status.held
+        && stored.takeover_time == status.takeover_time
         && stored.had_reported == status.had_reported
         && stored.certificates == status.certificates;
     let mut later = steps.iter().skip(at + 1);
@@ -135,9 +142,45 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
     (is_progress && !is_needed).then_some(at)
 }
 
-/// Returns the status of a suspended Target. Of its conditions, only `Ready` changes.
-pub(crate) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus {
+/// Returns the status of a Target that another management cluster has taken over.
+pub(crate) fn replaced(view: &View<'_>) -> api::TargetStatus {
     let mut status = view.target.status.get();
+    let message = "Another management cluster is in charge of this cluster, so this Target pushes and deletes nothing. Use that \
+                   one, or run `solar-controller recover` here to take the fleet back";
+    let stopped = |type_| Wanted::no(type_, bootstrap_ready::REPLACED, message);
+    condition::set(
+        &mut status.conditions,
+        &stopped(bootstrap_ready::TYPE),
+        view.target.meta.generation,
+        view.now,
+    );
+    set_ready(view, &mut status, &stopped(ready::TYPE), true);
+    status
+}
+
+/// Returns the status of a suspended Target. Of its conditions, only `Ready` changes. `announcement` is the chart with which it
+/// announces itself as a new writer.
+pub(crate) fn suspended(
+    view: &View<'_>,
+    past: &Past,
+    next: &NextChart,
+    announcement: Option<&BootstrapState>,
+) -> api::TargetStatus {
+    let mut status = view.target.status.get();
+    status
+        .conditions
+        .retain(|it| it.type_ != bootstrap_ready::TYPE || it.reason != bootstrap_ready::REPLACED);
+    let is_news = |task: &&Arc<CachedRenderTask>| {
+        task.bootstrap.as_ref().is_some_and(|it| it.record.writer != status.writer)
+            && task.is_written_by(view.target)
+    };
+    if let Some(announced) = past.pushed_task().filter(is_news) {
+        status.bootstrap_version = version::stored(view).max(version_of(announced).unwrap_or_default());
+        status.chart_url = Some(announced.coordinates.chart_url());
+    }
+    let failure =
+        announcement.map(conditions::state_of_chart).filter(|it| it.reason == bootstrap_ready::FAILED);
+    let failure = failure.map(|it| format!(". It cannot take over from an earlier Target: {}", it.message));
     // The workloads that it will lose count against their limits on other Targets, and a fault stays a fault.
     status.held = held::to_status(&next.holds, &status.held);
     status
@@ -146,9 +189,10 @@ pub(crate) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus 
     let reason =
         view.target.suspend_reason.as_ref().map(|it| format!(". The reason given: {it}")).unwrap_or_default();
     let message = format!(
-        "The Target is suspended: run `solar-controller resume {}`, or remove the annotation {}{reason}",
+        "The Target is suspended: run `solar-controller resume {}`, or remove the annotation {}{reason}{}",
         view.name(),
-        api::names::SUSPEND_ANNOTATION
+        api::names::SUSPEND_ANNOTATION,
+        failure.unwrap_or_default()
     );
     set_ready(view, &mut status, &Wanted::no(ready::TYPE, ready::SUSPENDED, message), false);
     status

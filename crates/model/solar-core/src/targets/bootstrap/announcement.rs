@@ -1,0 +1,51 @@
+//! The one chart that a suspended Target makes: a new writer announces itself, so that its predecessor stops.
+//!
+//! The chart repeats the last one, and so changes no workload. Any other Target needs no such rule, because a new writer is a change
+//! of its input.
+
+use solar_api::{BootstrapRelease, RemovalRecord};
+
+use super::chart::{self, BootstrapState, Input};
+use crate::registry::CachedRegistry;
+use crate::render_task::InstalledRelease;
+use crate::targets::base::owned::Owned;
+use crate::targets::base::view::View;
+use crate::targets::past::Past;
+
+/// Returns the state of that chart, or `None` if the Target needs none or can make none.
+pub(crate) fn plan(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: &CachedRegistry,
+    past: &Past,
+    absent: &[String],
+) -> Option<BootstrapState> {
+    let target = view.target;
+    let has_announced = target.status.get().writer == Some(target.writer())
+        || past.pushed_task().is_some_and(|it| it.is_written_by(target));
+    if has_announced || target.excess.is_some() {
+        return None;
+    }
+    // Once this chart is the newest, only these flags show that its content was found.
+    let is_found = !past.provenance.is_own();
+    let copy = |it: &InstalledRelease| {
+        let entry = it.held(target.userdata);
+        (it.name.to_string(), BootstrapRelease { inherited: entry.inherited || is_found, ..entry })
+    };
+    let records =
+        past.removed().iter().map(|it| RemovalRecord { inherited: it.inherited || is_found, ..it.into() });
+    let input = Input {
+        entries: &past.undropped().map(copy).collect(),
+        removed: &records.collect::<Vec<_>>(),
+        absent,
+        dropped: &[],
+        userdata: target.userdata,
+        is_superseded: false,
+    };
+    let state = chart::of_input(view, owned, registry, past, &input);
+    // A chart with another name, or without the identities, would uninstall workloads. That of a former name has no writer to stop.
+    let can_repeat = past
+        .installation()
+        .is_some_and(|it| it.version > 0 && it.is_complete() && *it.chart == *target.bootstrap_name());
+    (can_repeat || matches!(state, BootstrapState::VersionUnknown { .. })).then_some(state)
+}
