@@ -60,13 +60,17 @@ enum Story {
     Limits,
     /// The story of teams, with snapshots of the API server's store, tags that move, and safe defaults.
     Recovery,
+    /// The story of teams, with nothing but stopped changes and rebuilds from git.
+    Rebuild,
+    /// The story of teams, with management clusters that return.
+    Takeover,
     Stale,
     Pipeline,
     Environments,
 }
 
 impl Story {
-    const ALL: [Self; 10] = [
+    const ALL: [Self; 12] = [
         Self::Fleet,
         Self::Rollouts,
         Self::Health,
@@ -74,6 +78,8 @@ impl Story {
         Self::Versions,
         Self::Limits,
         Self::Recovery,
+        Self::Rebuild,
+        Self::Takeover,
         Self::Stale,
         Self::Pipeline,
         Self::Environments,
@@ -88,6 +94,8 @@ impl Story {
             Self::Versions => "versions",
             Self::Limits => "limits",
             Self::Recovery => "recovery",
+            Self::Rebuild => "rebuild",
+            Self::Takeover => "takeover",
             Self::Stale => "stale",
             Self::Pipeline => "pipeline",
             Self::Environments => "environments",
@@ -106,6 +114,8 @@ impl Story {
             Self::Versions => teams::run(seed, keep, Plot::Versions),
             Self::Limits => teams::run(seed, keep, Plot::Limits),
             Self::Recovery => teams::run(seed, keep, Plot::Recovery),
+            Self::Rebuild => teams::run(seed, keep, Plot::Rebuild),
+            Self::Takeover => teams::run(seed, keep, Plot::Takeover),
             Self::Stale => stale::run(seed, Flaw::None),
             Self::Pipeline => pipeline::run(seed),
             Self::Environments => environments::run(seed),

@@ -33,6 +33,10 @@ const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 16, 1000];
 /// The same for the story of recovery.
 const RECOVERY_SEEDS: &[u64] =
     &[0, 1, 2, 8, 26, 28, 42, 78, 179, 306, 2_000_122, 3_000_306, 3_000_552, 3_000_763, 3_000_793, 4_001_399];
+/// The same for the story of takeovers.
+const TAKEOVER_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5, 6, 7];
+/// The same for the story of a rebuild.
+const REBUILD_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5];
 /// The same for the story of stale caches.
 const STALE_SEEDS: &[u64] =
     &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 116, 2_000_084, 2_000_134];
@@ -53,6 +57,8 @@ impl Story {
             Self::Versions => VERSION_SEEDS,
             Self::Limits => LIMIT_SEEDS,
             Self::Recovery => RECOVERY_SEEDS,
+            Self::Rebuild => REBUILD_SEEDS,
+            Self::Takeover => TAKEOVER_SEEDS,
             Self::Stale => STALE_SEEDS,
             Self::Pipeline => PIPELINE_SEEDS,
             Self::Environments => ENVIRONMENT_SEEDS,
@@ -133,6 +139,18 @@ fn known_seeds_keep_a_team_within_its_limits() {
 #[test]
 fn known_seeds_take_no_cluster_back_after_a_restore() {
     let failed = all(&[Story::Recovery], RECOVERY_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_deliver_no_stopped_change_after_a_rebuild() {
+    let failed = all(&[Story::Rebuild], REBUILD_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_let_no_replaced_controller_write() {
+    let failed = all(&[Story::Takeover], TAKEOVER_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 

@@ -64,7 +64,7 @@ impl World {
     }
 
     /// Returns what keeps the fleet from being what git says.
-    fn difference(&self) -> PromisesKept {
+    pub fn difference(&self) -> PromisesKept {
         for site in &self.sites {
             if site.versions() > MOST_VERSIONS * if self.versions.is_some() { 2 } else { 1 } {
                 return Err(format!("{} gets charts without end", site.name));
@@ -143,6 +143,7 @@ impl World {
             site.set_link(Link::Follows);
         }
         self.run_clusters();
+        self.end_stops().await;
         self.publish_last_versions().await;
         self.commit(&ALL, "the faults are over");
         let limit = self.second + PATIENCE;
@@ -150,11 +151,13 @@ impl World {
             self.pass(60).await;
             self.confirm_removals().await;
             self.approve().await;
+            self.approve_cart().await;
             self.record_checks("--pass").await;
             self.commit_again_if_asked();
             self.accept_contents().await;
             if self.second >= self.calm_from + REACTION {
                 self.accept_other_versions().await;
+                self.accept_unedited().await;
                 self.replace_withdrawn_version().await;
             }
             self.delete_orphans().await;

@@ -26,8 +26,10 @@ impl World {
     /// Lets one thing happen, and some time pass.
     pub async fn step(&mut self) {
         let kinds = 20 + self.versions.as_ref().map_or(0, |_| 30) + self.limits.as_ref().map_or(0, |_| 20);
+        let kinds = kinds + self.former.as_ref().map_or(0, |_| 8);
         match self.rng.u32(0..kinds + self.recovery.as_ref().map_or(0, |_| 12)) {
             20.. if self.recovery.is_some() => self.step_of_recovery().await,
+            20.. if self.former.is_some() => self.step_of_takeover().await,
             50.. => self.step_of_limits().await,
             20..50 => self.step_of_versions().await,
             0..11 => self.edit(),
@@ -147,7 +149,7 @@ impl World {
     }
 
     /// The management cluster is lost, and built again from git.
-    fn rebuild(&mut self) {
+    pub fn rebuild(&mut self) {
         self.lose_management_cluster();
         self.note("the management cluster is rebuilt from git");
     }

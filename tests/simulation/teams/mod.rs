@@ -7,10 +7,12 @@
 mod app;
 mod ending;
 mod events;
+mod former;
 mod git;
 mod judge;
 mod limits;
 mod platform;
+mod rebuild;
 mod recovery;
 mod site;
 mod statuses;
@@ -34,6 +36,10 @@ pub enum Plot {
     Limits,
     /// The events of [recovery], too.
     Recovery,
+    /// Only the events of [rebuild].
+    Rebuild,
+    /// The events of [former], too.
+    Takeover,
 }
 
 /// Runs the story of `seed`. Returns what has happened and the writes, or the message of the failed check.
@@ -41,7 +47,11 @@ pub fn run(seed: u64, keep: Keep, plot: Plot) -> Result<(String, Vec<String>), S
     on_own_thread(seed, move || {
         let (runtime, mut steps_left) = (
             paused_runtime(),
-            if matches!(plot, Plot::Mistakes | Plot::Recovery) { STEPS } else { 2 * STEPS },
+            if matches!(plot, Plot::Mistakes | Plot::Recovery | Plot::Rebuild | Plot::Takeover) {
+                STEPS
+            } else {
+                2 * STEPS
+            },
         );
         let mut world = in_system(&runtime, async {
             let mut world = World::new(seed, keep, plot).await;
@@ -62,7 +72,11 @@ pub fn run(seed: u64, keep: Keep, plot: Plot) -> Result<(String, Vec<String>), S
 async fn tell(world: &mut World, steps_left: &mut u32) {
     while *steps_left > 0 {
         *steps_left -= 1;
-        world.step().await;
+        if world.rebuild.is_some() {
+            world.step_of_rebuild().await
+        } else {
+            world.step().await
+        }
         if world.is_down && world.rng.u32(0..3) > 0 {
             return;
         }

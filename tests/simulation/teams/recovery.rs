@@ -6,10 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use flux_model::{Event, Workload};
 use serde_json::json;
+use solar_recover::Options;
 use tempfile::TempDir;
+use test_support::recover;
 
 use super::app::{ALL, App, Source};
 use super::judge::{PromisesKept, commit};
@@ -148,6 +151,19 @@ impl World {
         self.git.pause(pause);
         self.expect_delay(pause);
         self.pass(3).await;
+        if self.log.len().is_multiple_of(2) {
+            self.recover().await;
+        }
+    }
+
+    /// A person runs `recover` twice, and does not let it wait. The second run can delete the charts from after the snapshot.
+    async fn recover(&mut self) {
+        let options = Options { timeout: Duration::ZERO, keep_bootstraps: Some(0), ..recover::defaults() };
+        for _ in 0..2 {
+            let said = recover::run(&self.sim, "here", &options).await.1;
+            self.note(format!("recover: {}", said.replace('\n', " ")));
+            self.pass(15).await;
+        }
     }
 
     /// Returns each Release that a site holds after a restore, with that site.

@@ -14,9 +14,11 @@ use test_support::Simulation;
 use test_support::scene::pass;
 
 use super::app::{ALL, App, SITES};
+use super::former::Former;
 use super::git::Git;
 use super::judge::{Apps, Judge, PromisesKept};
 use super::limits::{self, Limits};
+use super::rebuild::Rebuild;
 use super::recovery::Recovery;
 use super::site::Site;
 use super::statuses::Statuses;
@@ -52,6 +54,10 @@ pub struct World {
     pub limits: Option<Limits>,
     /// The snapshots and their judge, if the story is about recovery.
     pub recovery: Option<Recovery>,
+    /// The management clusters that may return, if the story is about takeovers.
+    pub former: Option<Former>,
+    /// What people have allowed, if the story is about a rebuild.
+    pub rebuild: Option<Rebuild>,
     pub seed: u64,
     statuses: Statuses,
     clock: Arc<TokioClock>,
@@ -61,7 +67,7 @@ pub struct World {
     looked: (u64, u64),
 }
 
-fn options(seed: u64, checks_tags: bool) -> Options {
+pub fn options(seed: u64, checks_tags: bool) -> Options {
     let passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
     let (mut target, max_concurrent_reconciles) = (Options::default().target, crate::slots(seed));
     // A story is much shorter than a day.
@@ -74,7 +80,7 @@ fn options(seed: u64, checks_tags: bool) -> Options {
 }
 
 /// Starts a controller that also reaches the Helm repository.
-fn start(server: &Server, store: &RegistryStore, options: Options, name: &str) -> Running {
+pub fn start(server: &Server, store: &RegistryStore, options: Options, name: &str) -> Running {
     let registry = store.client(name).wrap_transport(|inner| versions::with_index(inner, store.clone()));
     test_support::start_with(server, registry, options, name, Default::default(), server.now())
 }
@@ -114,7 +120,10 @@ impl World {
         let is_built = plot == Plot::Mistakes && seed % 5 == 4;
         platform::publish(&store, is_built).await;
         let fail = lookups_fail.clone();
+        let former = (plot == Plot::Takeover).then(Former::default);
+        let former_writes = former.as_ref().map(|it| it.writes.clone());
         store.set_faults(move |request| {
+            former_writes.iter().for_each(|it| it.see(request));
             let fails = fail.load(Ordering::Relaxed) && request.repository.starts_with("charts/");
             if fails { Fault::status(503, "") } else { Fault::None }
         });
@@ -123,7 +132,15 @@ impl World {
         let running = start(&server, &store, options(seed, recovery.is_some()), "controller");
         let mut app = |chart| {
             let is_safe = plot == Plot::Recovery && rng.bool();
-            (chart, App { is_built, is_safe, ..App::random(chart, &mut rng) })
+            (
+                chart,
+                App {
+                    is_built,
+                    is_safe,
+                    needs_approval: plot == Plot::Rebuild,
+                    ..App::random(chart, &mut rng)
+                },
+            )
         };
         let mut apps = ALL.into_iter().map(&mut app).collect();
         let mut world = Self {
@@ -132,6 +149,8 @@ impl World {
                 .then(|| Versions::new(seed, &mut apps, &mut rng)),
             limits: (plot == Plot::Limits).then(Limits::default),
             recovery,
+            rebuild: (plot == Plot::Rebuild).then(Rebuild::default),
+            former,
             apps,
             git: Git::default(),
             sites: SITES.map(Site::new).into(),
@@ -245,7 +264,11 @@ impl World {
     pub fn replace_management_cluster(&mut self, snapshot: Option<PathBuf>) {
         self.kill();
         let file = self.recovery.as_mut().map(|it| it.next_store(snapshot));
-        self.sim.server = server(&self.clock, &self.weather, self.rng.u64(..), file);
+        let next = server(&self.clock, &self.weather, self.rng.u64(..), file);
+        let given_up = std::mem::replace(&mut self.sim.server, next);
+        if let Some(former) = &mut self.former {
+            former.keep(given_up);
+        }
         self.sim.client = self.sim.server.client("default");
         self.git.doubt();
         self.judge.forget_unseen_edits();
@@ -303,6 +326,7 @@ impl World {
                 self.require(verdict);
             }
             self.require(self.is_within_limits(name, &news));
+            self.require(self.rebuild.as_ref().map_or(Ok(()), |it| it.hear(&self.sites[at], &news)));
             if let Some(recovery) = &mut self.recovery {
                 let verdict = recovery.hear(&self.sites[at], &news);
                 self.require(verdict);
