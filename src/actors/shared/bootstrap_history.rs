@@ -116,7 +116,6 @@ async fn charts_of(
         if *version > HistoryLookUp::known_without_registry(&app.cache.read(), target) {
             return Err(objection.into());
         }
-        break;
     }
     Ok(charts)
 }
