@@ -50,6 +50,7 @@ pub fn plural(kind: &str) -> &'static str {
     USER_KINDS
         .iter()
         .chain(&OWN_KINDS)
+        .chain(&[("TargetReport", "targetreports")])
         .find(|(known, _)| *known == kind)
         .map_or("secrets", |(_, plural)| plural)
 }

@@ -84,7 +84,7 @@ pub fn hold(world: &World) -> bool {
 
 /// Returns an error unless every ready Target shows what its cluster runs.
 pub fn installed(world: &World) -> Result<(), String> {
-    world.reporters.lock().unwrap().settled(&objects(world, "Target"))
+    world.reporters.lock().unwrap().settled(world, &objects(world, "Target"))
 }
 
 /// Tells the clusters which Releases are bound now.

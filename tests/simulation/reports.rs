@@ -1,14 +1,15 @@
 //! Clusters that report, lag, fail, fall silent and return, and the rule: a Target is only `Installed` if its cluster has
-//! run exactly its current charts.
+//! run exactly its current charts. Their agents also change keys and lose accounts and reports, which the charts must record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use oci_registry::Digest;
+use oci_registry::{Digest, Reference};
 use serde_json::{Value, json};
-use solar_api::{TargetReport, TargetReportSpec};
+use solar_api::names::{LOGIN_ANNOTATION, REVOKED_ANNOTATION};
+use solar_api::{ChartRecord, TargetReport, TargetReportSpec};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 
 use crate::story::World;
@@ -28,8 +29,25 @@ enum Mood {
     Skewed(i64),
 }
 
+/// What happens to the agent of a cluster.
+#[derive(Clone, Copy, Debug)]
+enum Fate {
+    NewKey,
+    /// `recover` leaves a login on its Target.
+    Login,
+    /// Its report is deleted, and it falls silent, as with a new management cluster.
+    LockedOut,
+    /// `agent-account --revoke`, after which it returns with a new key.
+    Revoked,
+}
+
+/// A request of a person: the method, the kind and the body.
+type Request = (&'static str, &'static str, Value);
+
 #[derive(Default)]
 struct Edge {
+    /// The key of its agent. An older agent has none.
+    key: Option<String>,
     cluster: SimulatedCluster,
     mood: Mood,
     /// The bootstrap chart that it was given last.
@@ -43,6 +61,7 @@ struct Edge {
 pub struct Reporters {
     edges: BTreeMap<(String, String), Edge>,
     rng: fastrand::Rng,
+    fates: fastrand::Rng,
 }
 
 fn name(target: &Value) -> (String, String) {
@@ -69,9 +88,48 @@ fn current<'a>(world: &'a World, target: &'a Value) -> Option<(&'a str, Digest, 
     Some((url, digest, StoredCharts([own.0, charts(world).0].concat())))
 }
 
+/// Returns the record in the bootstrap chart that the status of `target` names.
+fn record(world: &World, target: &Value) -> Option<ChartRecord> {
+    let (url, digest, charts) = current(world, target)?;
+    let repository = url.rsplit_once(':')?.0.splitn(4, '/').last()?;
+    solar_render::record_of_manifest(&charts.0[0].manifest(repository, &Reference::Digest(digest))?)
+}
+
 impl Reporters {
     pub fn new(seed: u64) -> Self {
-        Self { edges: BTreeMap::new(), rng: fastrand::Rng::with_seed(seed ^ 0x4e90) }
+        let [rng, fates] = [0x4e90, 0xfa7e].map(|salt| fastrand::Rng::with_seed(seed ^ salt));
+        Self { edges: BTreeMap::new(), rng, fates }
+    }
+
+    /// Lets something happen to an agent, now and then. Returns its Target, and the requests that are part of it.
+    pub fn befall(&mut self, world: &World) -> Option<((String, String), Vec<Request>)> {
+        let (target, edge) = self.fates.choice(&mut self.edges)?;
+        let fate =
+            *[Fate::NewKey, Fate::Login, Fate::LockedOut, Fate::Revoked].get(self.fates.usize(0..12))?;
+        world.trace.line(format_args!("agent {target:?} {fate:?}"));
+        let text = format!("text-{}", self.fates.u32(..));
+        let annotate =
+            |annotations: Value| ("PATCH", "Target", json!({ "metadata": { "annotations": annotations } }));
+        let delete_report = ("DELETE", "TargetReport", json!({}));
+        let requests = match fate {
+            Fate::NewKey => {
+                edge.key = Some(text);
+                Vec::new()
+            }
+            Fate::Login => vec![annotate(json!({ LOGIN_ANNOTATION: text }))],
+            Fate::LockedOut => {
+                edge.mood = Mood::Silent;
+                vec![delete_report]
+            }
+            Fate::Revoked => {
+                (edge.key, edge.mood) = (Some(text), Mood::Silent);
+                vec![
+                    delete_report,
+                    annotate(json!({ REVOKED_ANNOTATION: world.now().to_string(), LOGIN_ANNOTATION: null })),
+                ]
+            }
+        };
+        Some((target.clone(), requests))
     }
 
     /// Lets a cluster begin to report, or changes its mood. Returns a Target and its new interval, now and then.
@@ -116,6 +174,16 @@ impl Reporters {
                     ));
                 }
             }
+            let is_unfollowed = condition(target, "Ready")["status"] == "True"
+                && condition(target, "Installed").is_null()
+                && target["metadata"]["annotations"][REVOKED_ANNOTATION].is_null();
+            if is_unfollowed && record(world, target).is_some_and(|it| it.had_reported) {
+                broken.push(format!(
+                    "{:?} has forgotten that its cluster reported: {}",
+                    name(target),
+                    target["status"]
+                ));
+            }
             if let Some((url, digest, charts)) = current.filter(|_| edge.mood != Mood::Lagging) {
                 edge.install(url, digest, &charts);
             }
@@ -124,10 +192,21 @@ impl Reporters {
         broken
     }
 
-    /// Returns an error unless each ready Target with a report is installed, or its cluster says why not.
-    pub fn settled(&self, targets: &[Value]) -> Result<(), String> {
+    /// Returns an error unless each ready Target with a report is installed, or its cluster says why not. Its chart must have the
+    /// agent's key, and the login that is meant for it.
+    pub fn settled(&self, world: &World, targets: &[Value]) -> Result<(), String> {
         for target in targets.iter().filter(|it| condition(it, "Ready")["status"] == "True") {
             let Some(edge) = self.edges.get(&name(target)) else { continue };
+            if let Some(record) = record(world, target).filter(|_| edge.key.is_some()) {
+                let login = target["metadata"]["annotations"][LOGIN_ANNOTATION].as_str();
+                if (&record.agent_key, record.login.as_deref()) != (&edge.key, login) {
+                    return Err(format!(
+                        "{:?} has {:?} and {login:?}, but records {record:?}",
+                        name(target),
+                        edge.key
+                    ));
+                }
+            }
             let expected = if edge.runs_all() { "UpToDate" } else { "Failed" };
             if condition(target, "Installed")["reason"] != expected {
                 return Err(format!(
@@ -160,7 +239,9 @@ impl Edge {
 
     fn report(&mut self, world: &World, target: &Value) {
         let target_uid = target["metadata"]["uid"].as_str().map(Into::into);
-        let report = TargetReportSpec { target_uid, ..self.cluster.report(self.mood == Mood::Failing) };
+        let agent_key = self.key.clone();
+        let report =
+            TargetReportSpec { target_uid, agent_key, ..self.cluster.report(self.mood == Mood::Failing) };
         let now = Timestamp::from_second(world.now().as_second()).unwrap();
         let is_due = self.last.as_ref().is_none_or(|(last, at)| *last != report || *at + HEARTBEAT <= now);
         if self.mood == Mood::Silent || !is_due {

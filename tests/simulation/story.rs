@@ -527,6 +527,10 @@ impl Story {
         if let Some((target, interval)) = stirred {
             self.request("PATCH", "Target", &target, &interval).await;
         }
+        let (target, requests) = world.reporters.lock().unwrap().befall(&world).unwrap_or_default();
+        for (method, kind, body) in requests {
+            self.request(method, kind, &target, &body).await;
+        }
         let Some(action) = fleet::action(&mut self.rng, self.plan.hot, &|kind| world.names(kind)) else {
             return;
         };

@@ -130,6 +130,11 @@ fn the_health_of_an_old_version_never_counts_for_the_new_one() {
         assert_eq!(state(&sim), "False Installing", "only the bootstrap chart has changed");
         sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet/targetreports/one").await;
         pass(Duration::from_mins(2)).await;
+        assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["Unknown Silent"; 2]);
+        let revoked =
+            json!({ solar_api::names::REVOKED_ANNOTATION: sim.running.app.clock.wall().to_string() });
+        sim.patch("targets", "fleet", "one", json!({ "metadata": { "annotations": revoked } })).await;
+        pass(Duration::from_mins(2)).await;
         assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["", ""]);
     });
 }

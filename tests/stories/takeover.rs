@@ -161,7 +161,8 @@ fn the_first_version_of_a_new_target_follows_existing_artifacts_and_tags() {
             sim.store.set_access(Access::Open);
             install_platform(&sim);
             if in_registry {
-                let old = Artifact::chart(&b"{}"[..], &b"old"[..], &BTreeMap::new());
+                // A chart of another program, such as SolAr.
+                let old = test_support::published::chart(&[("Chart.yaml", "name: bootstrap-one")]);
                 let endpoint = Endpoint::anonymous(REGISTRY, true);
                 let person = sim.store.client("a person");
                 for tag in ["v0.0.3", "v0.0.4", "latest"] {
