@@ -92,6 +92,7 @@ async fn servers_with(namespace: &str, objects: Objects) -> (Server, RegistrySto
 struct Fleet {
     sim: Simulation,
     clusters: Clusters,
+    objects: Objects,
 }
 
 impl Fleet {
@@ -116,7 +117,7 @@ impl Fleet {
         assert_eq!(clusters.follow(&store).await, installed);
         let mut options = options();
         options.target.keep_bootstraps = 10;
-        Self { sim: Simulation::over(server, store, options), clusters }
+        Self { sim: Simulation::over(server, store, options), clusters, objects }
     }
 
     /// Lets the controller finish its work, and returns what happens on the clusters.
@@ -221,8 +222,14 @@ fn two_targets_that_share_a_release_but_had_different_predecessors_both_keep_the
 fn a_takeover_in_the_first_chart_of_the_new_controller_upgrades_in_place() {
     for_each_fleet(None, |mut fleet| async move {
         fleet.bind_successor(&TARGETS);
+        let is_rebuilt = fleet.objects == Objects::Manifests;
+        if is_rebuilt {
+            assert_eq!(fleet.settle().await, NOTHING);
+            let accepted = json!({ "metadata": { "annotations": { solar_api::names::ACCEPT_RESTORE_ANNOTATION: "1" } } });
+            fleet.sim.patch("releases", fleet.clusters.namespace, "shop-green", accepted).await;
+        }
         assert_eq!(fleet.settle().await, SHOP_UPGRADED);
-        fleet.assert_ready([2, 2]);
+        fleet.assert_ready([2 + u32::from(is_rebuilt); 2]);
     });
 }
 

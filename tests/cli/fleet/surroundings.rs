@@ -228,6 +228,14 @@ fn status_names_an_ignored_login_and_what_a_deleted_target_has_left() {
         ],
     ]);
     assert_eq!(found(), expected);
+    cluster(&fleet, "edge-1", "UpToDate", json!({ "reporter": "a" }));
+    fleet.install_target("edge-1", "Ready");
+    fleet.install_target("edge-2", "Ready");
+    let checked = fleet.run(&["status", "--check"]);
+    assert!(
+        checked.status.success() && text(&checked.stdout).contains("Note: TargetReport fleet/retired"),
+        "{checked:?}"
+    );
     fleet.forbid(forbidden().resource("targets"));
     assert!(!text(&fleet.run(&["status"]).stdout).contains("is gone"));
 }
@@ -286,4 +294,17 @@ fn doctor_only_passes_alerts_if_a_prometheus_selects_the_rules_and_the_monitor()
     }
     fleet.forbid(forbidden().resource("prometheuses"));
     assert!(why().contains("cannot list the kind Prometheus"));
+}
+
+#[test]
+fn doctor_names_a_suspension_that_no_manifest_has() {
+    let fleet = Fleet::new(&[]);
+    let annotations = json!({ solar_api::names::SUSPEND_ANNOTATION: "true" });
+    for (name, annotations) in [("running", json!({})), ("stopped", annotations)] {
+        let metadata = json!({ "namespace": "fleet", "name": name, "annotations": annotations });
+        let spec = json!({ "renderRegistryRef": { "name": "charts" } });
+        install(&fleet, "solar.opendefense.cloud/v1alpha1", "Target", metadata, spec);
+    }
+    let found = entry(&json_of(&fleet, "doctor"), "findings", "suspensions");
+    assert_eq!(found.unwrap()["objects"], json!(["fleet/stopped"]));
 }

@@ -61,6 +61,10 @@ impl Line {
             .is_some_and(|it| it.observed_generation == generation);
         let unready = condition::find(&status.conditions, summary::READY).filter(|it| it.status != "True");
         let summary = status.summary.unwrap_or_default();
+        // `Ready` repeats the first problem. A rollout that waits for a held Release only shows progress.
+        let held = condition::find(&status.conditions, deliverable::TYPE)
+            .filter(|it| it.reason == deliverable::HELD && summary.reason.as_ref() == Some(&it.reason));
+        let unready = held.or(unready);
         let is_open =
             release.rollout_state().is_some_and(|it| !it.stable.is_empty() && it.stable != it.revision);
         Self {

@@ -90,7 +90,8 @@ impl ReleaseContent<'_> {
         HASHES.of_borrowed(hint, |known| known.content() == *self, compute, |_| KeptContent::of(self))
     }
 
-    /// Returns the content hash for the version `template` of the templates.
+    /// Returns the content hash for the version `template` of the templates. After a restore or a rebuild, a Target recognizes its
+    /// workloads by it, so it must never change for a released version.
     pub(crate) fn hash_for(&self, template: u32) -> PayloadHash {
         let secrets = self.pull_secrets.iter().map(|(address, pull)| (address.to_string(), pull.clone()));
         self.hash_with(template, by_host(secrets.collect()).into_iter())
@@ -115,7 +116,11 @@ impl ReleaseContent<'_> {
         let api::Entrypoint { type_, resource_name } = entrypoint;
         let mut lines = Lines::default();
         lines.text("release", &template.to_string());
-        lines.text("chart", &quoted(chart));
+        // The first two templates had no names for their charts, and no options for pulling.
+        let is_early = template <= 2;
+        if !is_early {
+            lines.text("chart", &quoted(chart));
+        }
         lines.text("component", &quoted(component));
         lines.text("entrypoint", type_.as_str());
         lines.text("entrypoint resource", &quoted(resource_name));
@@ -126,6 +131,12 @@ impl ReleaseContent<'_> {
             lines.text("settings", &settings.to_hex());
         }
         for (host, pull) in secrets {
+            if is_early {
+                let secret =
+                    pull.and_then(|it| it.secret).map_or_else(|| "none".to_owned(), |it| quoted(&it));
+                lines.text("pull secret", &format!("{} {secret}", quoted(&host)));
+                continue;
+            }
             let pull = pull.map(|PullAccess { secret, options }| (secret, options));
             lines.text("pull", &format!("{} {}", quoted(&host), PayloadHash::of(&pull).to_hex()));
         }
