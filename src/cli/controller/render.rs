@@ -165,7 +165,7 @@ spec:
         let (chart, package) = (folder.path().join("a/chart"), folder.path().join("chart.tgz"));
         let rendered = render_manifest(MANIFEST, &chart).expect("a chart");
         assert_eq!((&*rendered.name, &*rendered.version), ("release-podinfo", "v0.0.1-a1b2c3d4"));
-        assert_eq!((rendered.files.len(), rendered.size_warning()), (7, None));
+        assert_eq!((rendered.files.len(), rendered.size_warning()), (10, None));
         render_manifest(MANIFEST, &package).expect("a chart");
         let bytes = fs::read(&package).expect("a package");
         assert_eq!(bytes, rendered.tgz);
