@@ -97,6 +97,28 @@ fn an_agent_outlives_a_revoked_token_and_continues_with_a_renewed_one() {
 }
 
 #[test]
+fn an_account_that_may_not_patch_the_target_still_revokes_and_gets_a_warning() {
+    let Some(cluster) = TestCluster::new(ServerKind::Real, "agent-revoke") else { return };
+    cluster.install_examples();
+    let (fleet, admin) = (cluster.namespace("fleet"), cluster.path("kubeconfig"));
+    let limited = write_kubeconfig(&cluster, "edge-1");
+    account(&cluster, "lab", &[]);
+    for command in [
+        "create role revoker --verb=delete --resource=serviceaccounts,roles,rolebindings".to_owned(),
+        format!("create rolebinding revoker --role=revoker --serviceaccount={fleet}:solar-agent-edge-1"),
+    ] {
+        assert_eq!(refusal(&admin, &format!("{command} -n {fleet}")), None);
+    }
+    cluster.until("the role takes effect", None, || refusal(&limited, "auth can-i delete roles").is_none());
+    let mut command = program();
+    let ran =
+        command.args(["agent-account", "lab", "--revoke", "--kubeconfig"]).arg(&limited).output().unwrap();
+    let said = String::from_utf8_lossy(&ran.stderr);
+    assert!(ran.status.success() && said.contains("key is not forgotten"), "{said}");
+    assert!(cluster.is_gone(&format!("/api/v1/namespaces/{fleet}/serviceaccounts/solar-agent-lab")));
+}
+
+#[test]
 fn a_shortened_token_gets_a_warning_and_a_permanent_one_comes_from_a_secret() {
     let builder = Cluster::builder().flag("--service-account-max-token-expiration=24h");
     let Some(bed) = AuditedApiServer::start(builder) else { return };

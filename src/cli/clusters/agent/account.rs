@@ -270,23 +270,26 @@ impl<'a> Account<'a> {
         // Kubernetes deletes the Secret of a permanent token.
         let outcome = if existed { "is deleted" } else { "does not exist, so no token was revoked" };
         say(&format!("The account {} {outcome}.", self.name));
-        self.forget_key().await.map_err(|why| {
-            format!(
-                "{why}. So `recover` could give a new login to the holder of the agent's key: run this again"
-            )
-        })
+        if let Err(why) = self.forget_key().await {
+            warn(&format!(
+                "warning: {why}. The agent's key is not forgotten, so `recover` could give its holder a new login. \
+                 Run this again with the permission to patch Targets and TargetReports"
+            ));
+        }
+        Ok(())
     }
 
     /// Removes the agent's key from the report, and from the charts of the Target. Without a Target, it deletes the report.
     async fn forget_key(&self) -> Result<(), String> {
         let of_report = json!({ "metadata": { "annotations": { TOKEN_ANNOTATION: null } }, "spec": { "agentKey": null } });
-        self.merge::<TargetReport>(&of_report).await?;
+        let report = self.merge::<TargetReport>(&of_report).await;
         let mut of_target = without_login();
         of_target["metadata"]["annotations"][REVOKED_ANNOTATION] = json!(Clock::machine().wall());
         if !self.merge::<Target>(&of_target).await? && self.delete::<TargetReport>(self.target).await? {
             say(&format!("The TargetReport {} is deleted, because there is no such Target.", self.target));
+            return Ok(());
         }
-        Ok(())
+        report.map(drop)
     }
 
     /// Takes the login of `recover` out of the charts of `target`, because its agent gets another one.

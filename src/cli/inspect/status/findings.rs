@@ -28,7 +28,8 @@ pub(super) fn text(findings: &[FleetFinding], terminal: Terminal, now: Timestamp
         let most = if shows_all { group.len() } else { MOST };
         for finding in group.iter().take(most) {
             let word = match severity {
-                Severity::Warning => "Warning:",
+                Severity::Warning if finding.needs_attention => "Warning:",
+                Severity::Warning => "Note:",
                 _ if finding.needs_attention => "Cause:",
                 _ => "Waiting:",
             };

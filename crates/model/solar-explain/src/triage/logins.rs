@@ -29,7 +29,7 @@ fn left_behind(report: &CachedReport) -> FleetFinding {
     let advice = advice::left_behind(name);
     let object = Object::new("TargetReport", name);
     let finding = FleetFinding::new(Severity::Warning, object.to_string(), message);
-    FleetFinding { object: Some(object), advice: Some(advice), ..finding }
+    FleetFinding { object: Some(object), advice: Some(advice), needs_attention: false, ..finding }
 }
 
 /// Returns one finding for all agents that ignore a login, with the cause of the first.
