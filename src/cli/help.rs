@@ -148,6 +148,7 @@ const EXAMPLES: &[&str] = &[
     "connect fleet/edge-1 --cluster-context edge-1 --label ring=canary --output fleet/targets",
     "convert --context test --context prod --repository https://git.example.com/platform=. --output fleet/",
     "init --registry registry.example.com/fleet --pull-config ~/pull.json --image registry.example.com/solar-controller:0.1.0",
+    "recover --dry-run",
     "bootstrap fleet/edge-1",
     "agent-account fleet/edge-1",
     "agent-release --agent-image IMAGE --output-dir fleet/agent",

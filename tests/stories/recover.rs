@@ -302,7 +302,10 @@ fn clusters_that_need_a_person_are_listed_with_their_commands_and_keep_their_tag
     ] {
         on_paused_time(move || async move {
             let mut world = World::new(keys).await;
-            world.change(0, 2).await;
+            // Only the next chart records that an older agent has reported.
+            for replicas in [2, 1] {
+                world.change(0, replicas).await;
+            }
             let before = world.versions("two");
             world.lose();
             world.edges.borrow_mut()[1].is_on = false;
