@@ -36,7 +36,7 @@ const RECOVERY_SEEDS: &[u64] =
 /// The same for the story of takeovers.
 const TAKEOVER_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5, 6, 7];
 /// The same for the story of a rebuild.
-const REBUILD_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5];
+const REBUILD_SEEDS: &[u64] = &[0, 1, 2, 8, 10, 13];
 /// The same for the story of stale caches.
 const STALE_SEEDS: &[u64] =
     &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 116, 2_000_084, 2_000_134];

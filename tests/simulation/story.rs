@@ -774,7 +774,7 @@ impl Story {
                 "never: {what}: {missing}\n{}",
                 invariants::describe(&self.world)
             );
-            self.confirm_inherited_removals().await;
+            self.decide_about_found_workloads().await;
             self.wait(Duration::from_secs(1)).await;
             while !self.check(running) && Instant::now() < deadline {
                 self.wait(Duration::from_secs(1)).await;
@@ -782,13 +782,19 @@ impl Story {
         }
     }
 
-    /// Confirms the removal of the workloads that Targets have only found in the registry, as a person would.
-    async fn confirm_inherited_removals(&self) {
+    /// Confirms the removal or the change of the workloads that Targets have only found in the registry, as a person would.
+    async fn decide_about_found_workloads(&self) {
         let client = self.world.server.client("default");
         let targets: Vec<_> = self.world.server.objects("Target").collect();
         let held = targets.iter().filter_map(|target| target["status"]["held"].as_array()).flatten();
-        for held in held.filter(|held| held["reason"] == "UnbindingNotSeen") {
-            person::confirm_removal(&client, &[held["release"].as_str().unwrap()]).await;
+        for held in held {
+            let release = held["release"].as_str().unwrap();
+            if held["reason"] == "UnbindingNotSeen" {
+                person::confirm_removal(&client, &[release]).await;
+            } else if held["reason"] == "Restored" {
+                // The faults of the API server may refuse the command, which is then repeated.
+                person::accept(&client, &["accept-restore", release]).await.ok();
+            }
         }
     }
 

@@ -137,6 +137,7 @@ fn a_target_only_gets_its_first_chart_for_a_reason() {
         ("unreached db; lacks web", "false"),
         ("removed db", "true"),
         ("removed db; target edge found", "false"),
+        ("accepts db; release db restored-elsewhere", "true"),
     ] {
         check_with(
             |next, _| next.is_needed.to_string(),
