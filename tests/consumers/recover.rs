@@ -159,7 +159,6 @@ fn a_fleet_moves_without_a_visit_or_a_changed_workload_and_the_old_management_cl
         }
         assert!(!said.contains("not checked"), "{said}");
         let charts = tags(stage);
-        eprintln!("{charts:#?}");
         for edge in EDGES {
             let versions = charts.iter().filter(|it| it.contains(&format!("bootstrap-{edge}:v")));
             assert!(versions.count() > 3, "three versions stay for rollbacks: {charts:?}");
