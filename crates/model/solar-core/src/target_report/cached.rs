@@ -71,6 +71,8 @@ pub struct Observation {
     pub ignored_login: Option<Box<str>>,
     /// The [chart path](layout) of the cluster's bootstrap charts, if it is known.
     pub follows: Option<Box<str>>,
+    /// Their whole address, escaped.
+    pub pulls_from: Option<Box<str>>,
     /// The installed bootstrap version.
     pub version: i64,
     /// The newest template version that the reporter knows; 0 if it does not say.
@@ -283,6 +285,10 @@ impl Observation {
                 .bootstrap_url
                 .as_deref()
                 .map(|url| layout::chart_path(url.trim_end_matches('/')).into()),
+            pulls_from: spec
+                .bootstrap_url
+                .as_deref()
+                .map(|url| escape::line(url.trim_end_matches('/')).into()),
             version: spec.bootstrap_version,
             template_version: spec.template_version.and_then(|it| it.try_into().ok()).unwrap_or_default(),
             without_pods: spec.without_pods,
@@ -358,13 +364,14 @@ impl Observation {
             template_version,
             target_uid,
             follows,
+            pulls_from,
             version,
             bootstrap,
             releases,
         } = self;
         (target_uid, follows, version, bootstrap, releases)
             == (&other.target_uid, &other.follows, &other.version, &other.bootstrap, &other.releases)
-            && *template_version == other.template_version
+            && (template_version, pulls_from) == (&other.template_version, &other.pulls_from)
     }
 
     /// Returns the digests of all charts that the cluster runs or tries to install.
