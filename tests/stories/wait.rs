@@ -9,7 +9,7 @@ use solar_controller::actors::root::Running;
 use solar_core::naming::object::ObjectName;
 use solar_pipeline::wait::{Format, Which};
 use test_support::fleet::{broken, command, counts, edit, label, release, replicas, stages};
-use test_support::scene::{pass, registry, secret};
+use test_support::scene::{HERE, pass, registry, secret};
 use test_support::{object, on_paused_time, options, start_at};
 
 use crate::quick::wait::Pipeline;
@@ -170,6 +170,21 @@ fn silence_only_passes_if_it_is_older_than_the_change() {
         git.edit("c-1", &suspend("true".into())).merge(0, "No workload").await;
         git.spec("web", replicas(4)).merge(3, "fleet/c-1: The Target is suspended").await;
         git.edit("c-1", &suspend(Value::Null)).merge(0, "1 installed").await;
+    });
+}
+
+#[test]
+fn a_cluster_that_used_to_report_only_passes_while_another_one_confirms() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(TWO, json!({})).await;
+        for (target, count, code, said) in
+            [("r-1", 2, 0, "fleet/r-1: The cluster was already silent"), ("c-1", 3, 3, "2 waiting")]
+        {
+            label(&git.sim, target, SIMULATE_LABEL, "silent").await;
+            git.sim.delete(&format!("{HERE}/targetreports/{target}")).await;
+            pass(Duration::from_mins(1)).await;
+            git.spec("web", replicas(count)).merge(code, said).await;
+        }
     });
 }
 

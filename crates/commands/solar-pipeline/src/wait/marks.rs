@@ -211,7 +211,7 @@ impl Site<'_> {
 
     /// Returns whether the cluster was already silent when `release` was changed.
     fn was_silent(&self, release: &ObjectName) -> bool {
-        matches!(self.contact_at(self.view.began(release)), Contact::Lost(Silence::Since(_)))
+        self.contact_at(self.view.began(release)).has_stopped()
     }
 
     fn contact_at(&self, time: jiff::Timestamp) -> Contact {

@@ -148,8 +148,9 @@ fn annotation(facts: &Facts<'_>, done: &Done) -> Option<Step> {
     let ahead = match facts.report {
         Report::Current(version) if version > facts.assigned => Some(version),
         // A snapshot without later charts has no other sign than that the reports have stopped.
-        Report::Old(version) => Some(version),
-        Report::Current(_) | Report::Missing | Report::Doubtful => None,
+        // But a site is often overdue, and each chart for it must be carried.
+        Report::Old(version) if facts.route != Route::Carried => Some(version),
+        Report::Current(_) | Report::Old(_) | Report::Missing | Report::Doubtful => None,
     };
     let (later, is_replaced) = (lost.max(ahead), facts.chart == Chart::Replaced);
     let renews = done.writer.is_none() && (is_replaced || later > Some(facts.renewed_after));

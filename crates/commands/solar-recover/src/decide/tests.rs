@@ -77,6 +77,7 @@ fn an_agent_with_a_key_gets_one_login_if_it_does_not_report() {
         ("the new Target has pushed", "key orphans=6", "login"),
         ("the login is on its way", "key +login", "AwaitsReport"),
         ("a later chart had another key", "key +other-login", "login"),
+        ("a site whose carried report is overdue", "silent=7 mirror", "WithoutKey"),
         ("a site with an agent", "key mirror", "login"),
         ("its login waits for a file", "key mirror +login", "AwaitsImport"),
         ("an older agent, or one elsewhere", "had-reported", "WithoutKey"),

@@ -419,7 +419,8 @@ pub(crate) fn left_behind(target: &ObjectName) -> Advice {
 /// Returns the advice for agents that ignore the login in their chart.
 pub(crate) fn ignored_login() -> Advice {
     Advice::new(
-        "Send a new login from the management cluster that is to be in charge. Check --server and --server-ca.",
+        "Send a new login from the management cluster that is to be in charge. Check --server and --server-ca. If the agent \
+         needs none, remove the annotation solar.opendefense.cloud/login from its Target.",
         "solar-controller recover",
         "tokens#a-new-login-without-a-visit",
     )
