@@ -51,6 +51,14 @@ fn a_rival_from_a_backup_only_displaces_a_workload_after_a_confirmation() {
             edit(&sim, replicas(2)).await;
             sim.patch("releases", "fleet", "rival", version("web-1")).await;
             pass(Duration::from_mins(10)).await;
+            // After a rebuild, the rival is held until it is edited or accepted. Neither confirms the removal.
+            if kinds == IN_GIT && !is_late {
+                assert!(said(&sim, "Release", "rival", "Ready").contains("accept-restore fleet/rival"));
+                let accepted = json!({ solar_api::names::ACCEPT_RESTORE_ANNOTATION: "1" });
+                sim.patch("releases", "fleet", "rival", json!({ "metadata": { "annotations": accepted } }))
+                    .await;
+                pass(Duration::from_mins(10)).await;
+            }
             let found = (having(&sim, "db"), having(&sim, "rival"));
             assert_eq!(found, (TARGETS.to_vec(), vec![]), "{kinds:?} {is_late}");
             assert_eq!(workload(&sim, "r-1", "web").unwrap()["replicaCount"], 2);

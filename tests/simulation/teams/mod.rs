@@ -73,9 +73,9 @@ async fn tell(world: &mut World, steps_left: &mut u32) {
     while *steps_left > 0 {
         *steps_left -= 1;
         if world.rebuild.is_some() {
-            world.step_of_rebuild().await
+            world.step_of_rebuild().await;
         } else {
-            world.step().await
+            world.step().await;
         }
         if world.is_down && world.rng.u32(0..3) > 0 {
             return;
