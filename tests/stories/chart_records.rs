@@ -7,12 +7,14 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use oci_embedded::{Access, Fault, RegistryOperation, RegistryStore};
 use oci_registry::{Artifact, Endpoint, Reference};
 use serde_json::{Value, json};
-use solar_api::names::{LOGIN_ANNOTATION, REVOKED_ANNOTATION};
+use solar_api::names::{LOGIN_ANNOTATION, REVOKED_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_api::{ChartRecord, TargetReportSpec};
 use solar_controller::agent;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_core::naming::object::ObjectName;
-use test_support::scene::{install_platform, install_target, is_ready, object, pass, ready};
+use test_support::scene::{
+    HERE, delete_target, install_platform, install_target, is_ready, object, pass, ready,
+};
 use test_support::signing::{signing_secret, signs};
 use test_support::{REGISTRY, Simulation, on_paused_time, options, published, test_servers};
 
@@ -166,6 +168,52 @@ fn a_login_is_delivered_while_a_release_is_held_and_a_revocation_clears_the_reco
         assert_eq!((recorded(&sim), &status(&sim)["agentKey"]), ("5".into(), &Value::Null));
         let sim = rebuild(lose(sim).await, None).await;
         assert_eq!((installed(&sim), &status(&sim)["agentKey"]), (Default::default(), &Value::Null));
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_suspended_target_records_a_revocation_and_delivers_nothing_else() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        report(&sim, Some("key")).await;
+        let workloads = |sim: &Simulation| {
+            let mut cluster = SimulatedCluster::default();
+            cluster.install(status(sim)["chartURL"].as_str().unwrap(), &StoredCharts(vec![&sim.store]));
+            cluster
+                .model()
+                .releases()
+                .filter_map(|it| it.workload)
+                .map(|it| it.values.clone())
+                .collect::<Vec<_>>()
+        };
+        let before = workloads(&sim);
+        annotate(&sim, SUSPEND_ANNOTATION, "true").await;
+        edit(&sim, json!({ "values": { "replicaCount": 2 } })).await;
+        sim.patch("targets", "fleet", "one", json!({ "spec": { "userdata": { "site": "new" } } })).await;
+        annotate(&sim, REVOKED_ANNOTATION, &sim.running.app.clock.wall().to_string()).await;
+        pass(20 * MINUTE).await;
+        assert_eq!((recorded(&sim), &status(&sim)["bootstrapVersion"]), ("3".into(), &json!(3)));
+        assert_eq!((before.len(), workloads(&sim)), (1, before));
+        let sim = rebuild(lose(sim).await, None).await;
+        assert_eq!(status(&sim)["agentKey"], Value::Null);
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_target_that_is_created_again_only_has_a_key_once_its_agent_reports_it() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        report(&sim, Some("leaked")).await;
+        delete_target(&sim, "one").await;
+        sim.delete(&format!("{HERE}/targetreports/one")).await;
+        pass(MINUTE).await;
+        install_target(&sim, "one", "charts");
+        pass(3 * MINUTE).await;
+        assert_eq!((recorded(&sim), &status(&sim)["agentKey"]), ("3".into(), &Value::Null));
+        report(&sim, Some("new")).await;
+        assert_eq!(recorded(&sim), "4 reported new");
         sim.shut_down().await;
     });
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube_embedded::{Server, TokioClock};
-use oci_embedded::RegistryStore;
+use oci_embedded::{Fault, RegistryOperation, RegistryStore};
 use oci_registry::{Credentials, Endpoint, Reference};
 use serde_json::{Value, json};
 use solar_api::TargetReportSpec;
@@ -19,7 +19,7 @@ use solar_core::charts::layout;
 use solar_core::naming::object::ObjectName;
 use solar_recover::Options;
 use test_support::recover::{self, defaults};
-use test_support::scene::{install_platform, install_target, pass};
+use test_support::scene::{install_platform, install_target, object, pass};
 use test_support::{REGISTRY, Simulation, on_paused_time, options, start, test_servers};
 
 const TARGETS: [&str; 2] = ["one", "two"];
@@ -260,6 +260,42 @@ fn after_a_rebuild_the_agents_report_again_and_what_differs_from_git_is_listed()
         let last = before[before.len() - 1];
         assert_eq!(world.versions("one"), [last - 1, last, last + 1, last + 2], "{said}");
         assert_has(&world.changes_nothing(1, &defaults()).await, &["Nothing was changed.", "accept-restore"]);
+    });
+}
+
+#[test]
+fn targets_without_their_releases_are_recovered_and_keep_their_workloads() {
+    on_paused_time(|| async {
+        let mut world = World::new(KEYS).await;
+        world.change(0, 2).await;
+        world.lose();
+        world.start();
+        install_platform(world.hub());
+        for name in TARGETS {
+            let spec = json!({ "renderRegistryRef": { "name": "charts" } });
+            world.hub().server.install(object("Target", "fleet", name, spec)).unwrap();
+        }
+        assert_has(&world.recovers(1, &defaults()).await, &["Targets with a current report: 2 of 2."]);
+        assert_eq!(world.replicas(), [2, 2]);
+    });
+}
+
+#[test]
+fn a_controller_that_may_not_list_tags_and_has_missed_the_earlier_charts_is_named() {
+    on_paused_time(|| async {
+        let mut world = World::new(KEYS).await;
+        world.lose();
+        for name in TARGETS {
+            world.store.remove_tag(&format!("fleet/bootstrap-{name}"), "v0.0.1");
+        }
+        world.store.set_faults(|it| {
+            let is_refused = it.actor == "controller-1" && it.operation == RegistryOperation::Tags;
+            if is_refused { Fault::status(403, "DENIED") } else { Fault::None }
+        });
+        world.build();
+        let (is_success, said) = world.recover(1, &defaults()).await;
+        assert!(!is_success, "{said}");
+        assert_has(&said, &["not continued (2 Targets)", "may not list tags", "connect fleet/one"]);
     });
 }
 

@@ -266,6 +266,75 @@ fn a_suspended_target_announces_itself_with_the_entries_that_it_has_found() {
     });
 }
 
+fn install_unbound(sim: &Simulation) {
+    sim.server
+        .install(object("Target", "fleet", "one", json!({ "renderRegistryRef": { "name": "charts" } })))
+        .unwrap();
+}
+
+#[test]
+fn a_target_without_bindings_announces_itself_and_uninstalls_nothing() {
+    for is_emptied in [false, true] {
+        on_paused_time(move || async move {
+            let old = ready().await;
+            if is_emptied {
+                old.delete(&format!("{HERE}/releasebindings/one-web")).await;
+                pass(LONG).await;
+            }
+            let running = delivered(&old);
+            assert_eq!(running.is_empty(), is_emptied);
+            let new = successor(&old);
+            install_unbound(&new);
+            pass(LONG).await;
+            let announced = target(&new, "one");
+            assert_eq!(announced["status"]["writer"], announced["metadata"]["uid"], "{announced}");
+            let tags = new.tags();
+            pass(Duration::from_hours(30)).await;
+            assert_eq!((delivered(&new), new.tags()), (running, tags));
+
+            old.patch("targets", "fleet", "one", json!({ "spec": { "userdata": { "site": "a" } } })).await;
+            old.until("the old one stops", |it| reason(it, "one") == "Replaced").await;
+        });
+    }
+}
+
+#[test]
+fn an_old_target_that_never_had_a_chart_does_not_replace_its_successor() {
+    on_paused_time(|| async {
+        let old = Simulation::new();
+        install_platform(&old);
+        install_unbound(&old);
+        pass(Duration::from_hours(25)).await;
+        old.server.fence("controller");
+        let new = taken_over(&old).await;
+        let tags = new.tags();
+        let _restarted = start(&old.server, &old.store, options(), "restarted");
+        pass(LONG).await;
+        assert_eq!(new.tags(), tags);
+    });
+}
+
+#[test]
+fn a_new_target_without_bindings_looks_once_and_does_not_fail_if_it_cannot() {
+    on_paused_time(|| async {
+        let sim = Simulation::new();
+        install_platform(&sim);
+        cut_off(&sim, Some(RegistryOperation::Tags));
+        install_unbound(&sim);
+        pass(LONG).await;
+        let (_, waits, why) = sim.condition("Target", "fleet", "one", "BootstrapReady").unwrap();
+        assert_eq!([reason(&sim, "one"), waits], ["NoReleaseBindings", "Waiting"]);
+        assert!(why.contains("could not look"), "{why}");
+        sim.store.clear_faults();
+        pass(LONG).await;
+        sim.store.clear_log();
+        annotate(&sim, "example.com/note", "wake".into()).await;
+        sim.patch("targets", "fleet", "one", json!({ "spec": { "userdata": { "site": "a" } } })).await;
+        pass(LONG).await;
+        assert_eq!((sim.store.log().len(), sim.tags().len()), (0, 0));
+    });
+}
+
 #[test]
 fn a_target_that_is_created_again_or_renamed_goes_on_and_cleans_up() {
     for (name, pause) in [("one", 0), ("one", 600), ("uno", 0)] {

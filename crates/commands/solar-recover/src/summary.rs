@@ -95,7 +95,13 @@ impl Summary {
         if has_holds || !is_untouched {
             lines.extend([String::new(), STOPS.to_owned()]);
         }
-        let is_fine = |it: &Standing| if is_dry_run { *it != Standing::Stopped } else { it.is_recovered() };
+        let is_fine = |it: &Standing| {
+            if is_dry_run {
+                !matches!(it, Standing::Stopped | Standing::NotContinued)
+            } else {
+                it.is_recovered()
+            }
+        };
         Self {
             lines: lines.iter().map(|it| escape::line(it)).collect(),
             is_success: groups.keys().all(is_fine) && unmarked.values().all(Result::is_ok),
@@ -125,6 +131,12 @@ fn left(standing: Standing, rows: &[&Row]) -> Vec<String> {
     let (heading, command) = match standing {
         Standing::Reports | Standing::Unused => return Vec::new(),
         Standing::Stopped => ("Not recovered (COUNT). Correct the cause, and run this again:", None),
+        Standing::NotContinued => (
+            "The earlier charts were not continued (COUNT), because the Registry's push Secret may not list tags. Nothing was held, \
+             so check what these clusters run, and let that account list tags. For a cluster without an agent, delete the earlier \
+             bootstrap tags. An agent needs:",
+            Some(connect),
+        ),
         Standing::AwaitsChart => (
             "No new chart yet (COUNT). Check that the controller runs, and run this again:",
             Some("trace target/TARGET"),

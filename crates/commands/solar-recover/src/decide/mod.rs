@@ -91,6 +91,8 @@ pub enum Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
     Stopped,
+    /// Its controller has not seen the earlier charts.
+    NotContinued,
     AwaitsChart,
     AwaitsReport,
     Doubtful,
@@ -173,12 +175,23 @@ fn annotation(facts: &Facts<'_>, done: &Done) -> Option<Step> {
 fn without_report(facts: &Facts<'_>) -> Standing {
     match (facts.key, facts.route) {
         (None, _) if !facts.had_reported && facts.chart == Chart::Unneeded => Standing::Unused,
+        (None, _) if !facts.had_reported && has_missed_charts(facts) => Standing::NotContinued,
         (None, _) if !facts.had_reported => Standing::Unreported,
         (None, _) => Standing::WithoutKey,
         (Some(_), Route::Suspended) => Standing::Suspended,
         (Some(_), Route::Carried) => Standing::AwaitsImport,
         (Some(_), Route::Pulled) => Standing::AwaitsReport,
     }
+}
+
+/// Returns whether the Target has begun its charts without reading the last one before them. A controller that may not list tags
+/// only finds those that follow version 1 without a gap, and takes the time as its first version.
+fn has_missed_charts(facts: &Facts<'_>) -> bool {
+    /// No count of charts gets this high.
+    const EARLIEST_TIME: i64 = 1_000_000_000;
+    let first = facts.known.first().copied().unwrap_or(facts.pushed);
+    let is_missed = |last: &i64| last + 1 < first && !facts.orphans.range(..first).copied().eq(1..=*last);
+    first >= EARLIEST_TIME && facts.orphans.range(..first).next_back().is_some_and(is_missed)
 }
 
 fn with_report(facts: &Facts<'_>, done: &Done, reported: i64, keep: usize) -> Next {

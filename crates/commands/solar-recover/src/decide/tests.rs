@@ -145,3 +145,17 @@ fn a_tag_only_goes_below_the_pushed_and_the_reported_version_and_the_kept_ones()
         ("they are gone", "reports=7 orphans=1,2 keep=0 +deleted=1,2", "Reports"),
     ]);
 }
+
+#[test]
+fn a_first_chart_that_has_missed_the_earlier_ones_is_a_failure() {
+    check(&[
+        ("version 1 is deleted", "own=1800000000 orphans=4,5", "NotContinued"),
+        ("the predecessor could not list either", "own=1800000000 orphans=1700000000", "NotContinued"),
+        ("a gap follows version 1", "own=1800000000 orphans=1,5", "NotContinued"),
+        ("all were found one by one", "own=1800000000 orphans=1,2", "Unreported"),
+        ("the account may list by now", "own=1700000001 orphans=1700000000", "Unreported"),
+        ("a new Target", "own=1800000000", "Unreported"),
+        ("its first charts are deleted", "own=20 orphans=4,5", "Unreported"),
+        ("it is connected again", "own=1800000000 reports=1800000000 orphans=4,5", "Reports"),
+    ]);
+}

@@ -215,7 +215,8 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
     }
 
     let mut steps = steps_forward(view, owned, &examined, &bootstrap_chart, &status);
-    if let Some(precaution) = usable.and_then(|registry| Precaution::of(view, past, registry)) {
+    if let Some(precaution) = usable.and_then(|registry| Precaution::of(view, past, registry, next.is_idle()))
+    {
         precaution.apply(view, &mut steps, &mut deliveries);
     }
     let needed = installed.as_ref().map(Comparison::needed).unwrap_or_default();

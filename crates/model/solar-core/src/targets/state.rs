@@ -496,7 +496,8 @@ impl TargetState {
         free_if_empty(&mut self.refused);
         free_if_empty(&mut self.recent);
         free_if_empty(&mut self.values);
-        self.given.is_none() && self.graces.is_empty() && self.is_settled()
+        // Without its history, a Target that has no chart would ask the registry again at each wake.
+        self.given.is_none() && self.history.is_none() && self.graces.is_empty() && self.is_settled()
     }
 
     /// Returns the assigned version if nothing else in the state matters, apart from the grace periods.

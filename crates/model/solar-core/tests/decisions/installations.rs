@@ -109,3 +109,29 @@ fn a_look_up_prefers_the_own_charts_and_then_those_of_the_last_former_name() {
         assert_eq!((&*record.releases[0].identity, record.version), expected, "{what}");
     }
 }
+
+#[test]
+fn the_agent_of_a_target_that_was_deleted_here_is_not_inherited() {
+    for (what, deleted_at, inherits) in [
+        ("a rebuild", None, true),
+        ("created again", Some(3), false),
+        ("another writer went on", Some(2), true),
+    ] {
+        let (mut cache, mut target) = (Cache::default(), support::target("edge", "berlin", "reg"));
+        let new = CachedTarget::from(&target);
+        if let Some(bootstrap_version) = deleted_at {
+            target.status = Some(api::TargetStatus { bootstrap_version, ..Default::default() });
+            cache.insert(CachedTarget::from(&target));
+            cache.remove::<CachedTarget>(&name("edge/berlin"));
+        }
+        let record =
+            api::ChartRecord { had_reported: true, agent_key: Some("key".into()), ..Default::default() };
+        let (chart, record) = ("bootstrap-berlin".into(), record.into());
+        let installation =
+            Some(Installation { version: 3, chart, releases: Vec::new(), removed: [].into(), record });
+        let own = EarlierCharts { highest: 3, installation };
+        let found =
+            HistoryLookUp::new(&cache, &new, "host".into(), 0, own, Vec::new()).known.installation.unwrap();
+        assert_eq!([found.record.had_reported, found.record.agent_key.is_some()], [inherits; 2], "{what}");
+    }
+}

@@ -2218,13 +2218,13 @@ fn a_target_restored_before_its_release_bindings_keeps_its_charts() {
     let bindings = std::mem::take(&mut model.release_bindings);
     minutes(&mut model, 30);
     assert_eq!(model.verdict(BERLIN, "Ready"), "False/NoReleaseBindings");
-    assert_eq!(model.tags, tags);
+    assert_eq!(model.tags.len(), tags.len() + 1, "the new writer announces itself");
+    let announced = model.tasks[&name("edge/render-tgt-berlin-2")].spec.bootstrap.as_ref().unwrap();
+    assert_eq!(announced.input.releases.keys().collect::<Vec<_>>(), ["db", "web"]);
     model.release_bindings = bindings;
     model.settle();
     assert_eq!(model.verdict(BERLIN, "Ready"), "True/Ready");
     assert!(tags.iter().all(|(tag, digest)| model.tags.get(tag) == Some(digest)));
-    assert_eq!(model.tags.len(), tags.len() + 1, "the new writer announces itself");
-    assert_eq!(model.status(BERLIN).bootstrap_version, 2);
 }
 
 #[test]

@@ -1,7 +1,8 @@
-//! The one chart that a suspended Target makes: a new writer announces itself, so that its predecessor stops.
+//! The only charts that a suspended Target makes. A new writer announces itself, so that its predecessor stops. A revocation is
+//! announced, so that no later management cluster finds the key.
 //!
-//! The chart repeats the last one, and so changes no workload. Any other Target needs no such rule, because a new writer is a change
-//! of its input.
+//! Such a chart repeats the last one, and so changes no workload. Any other Target needs no such rule, because both are changes of
+//! its input.
 
 use solar_api::{BootstrapRelease, RemovalRecord};
 
@@ -23,7 +24,10 @@ pub(crate) fn plan(
     let target = view.target;
     let has_announced = target.status.get().writer == Some(target.writer())
         || past.pushed_task().is_some_and(|it| it.is_written_by(target));
-    if has_announced || target.excess.is_some() {
+    let pushed = past.pushed_task().and_then(|it| it.bootstrap.as_ref());
+    let has_revocation =
+        pushed.and_then(|it| it.record.revoked_at.as_ref()).map(|it| it.0) < target.revoked_at;
+    if has_announced && !has_revocation || target.excess.is_some() {
         return None;
     }
     // Once this chart is the newest, only these flags show that its content was found.

@@ -6,7 +6,7 @@
 //! | `lookups` | the answers to what the rules ask about other objects |
 //! | `record` | what the chart records about its writer and its cluster |
 //! | `chart` | the version and the progress of the chart |
-//! | `announcement` | the chart of a suspended Target that is a new writer |
+//! | `announcement` | the chart of a suspended Target that is a new writer, or has a revocation |
 
 pub(super) mod announcement;
 pub(super) mod chart;

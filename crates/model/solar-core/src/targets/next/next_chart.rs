@@ -47,6 +47,13 @@ pub(crate) struct NextChart {
     pub(crate) used_confirmations: Vec<Box<str>>,
 }
 
+impl NextChart {
+    /// Returns whether the Target needs no chart, and no release chart is about to change that.
+    pub(crate) fn is_idle(&self) -> bool {
+        !self.is_needed && self.wait != Some(Wait::Charts)
+    }
+}
+
 /// Decides for each workload. A rule only ever adds holds, and the first hold of a workload is what the status shows.
 fn apply_rules<'a>(facts: &Facts<'a>, timers: &mut Timers) -> (Vec<Bound<'a>>, Vec<Departure<'a>>) {
     // 1. Each bound Release by itself: its chart, its values and its checks.
@@ -113,12 +120,16 @@ pub(crate) fn plan(facts: &Facts<'_>, timers: &mut Timers) -> NextChart {
 
 /// Returns whether a Target without any workload has a chart all the same. A cluster may already follow it, or needs a chart to be
 /// connected while it waits for its first stage. A Target that waits for the holds of others must also look for earlier charts, which
-/// may have these workloads, and it only does that on its way to a chart.
+/// may have these workloads, and it only does that on its way to a chart. One that has found charts announces itself.
 fn needs_empty_chart(facts: &Facts<'_>, bound: &[Bound<'_>]) -> bool {
     let has_own_records = facts.past.provenance.is_own() && !facts.past.removed().is_empty();
     let only_awaits_stages = !bound.is_empty() && bound.iter().all(|it| it.outcome == NextEntry::NotReached);
     let awaits_others = || bound.iter().any(|it| facts.fleet.is_held_elsewhere_after_restore(it.release));
-    facts.past.has_chart_url() || has_own_records || only_awaits_stages || awaits_others()
+    facts.past.has_chart_url()
+        || facts.past.may_have_rival()
+        || has_own_records
+        || only_awaits_stages
+        || awaits_others()
 }
 
 fn absent(bound: &[Bound<'_>], entries: &BTreeMap<String, BootstrapRelease>) -> Vec<String> {

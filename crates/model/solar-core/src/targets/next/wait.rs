@@ -87,5 +87,6 @@ pub(super) fn without_news(
         return Some(Wait::Charts);
     }
     let has_only_found_workloads = !facts.past.provenance.is_own() && bound.is_empty() && !staying.is_empty();
-    has_only_found_workloads.then_some(Wait::Bindings)
+    // The copy is how a new writer announces itself.
+    (has_only_found_workloads && !facts.past.may_have_rival()).then_some(Wait::Bindings)
 }

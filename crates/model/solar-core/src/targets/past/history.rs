@@ -60,7 +60,8 @@ impl HistoryLookUp {
         // A Target that was created with wrong former names is created again with the right ones. No cluster has its first charts.
         let is_correction = !target.former_names.is_empty() && target.status.get().chart_url.is_none();
         let own = newest(cache, name, own.installation)
-            .filter(|own| !is_correction || *own.chart == *target.bootstrap_name());
+            .filter(|own| !is_correction || *own.chart == *target.bootstrap_name())
+            .map(|own| without_deleted_agent(cache, name, own));
         let installation = own.or_else(|| {
             let mut former =
                 target.former_names.iter().zip(former).rev().filter(|(former, _)| *former != name);
@@ -157,6 +158,19 @@ fn accounts_for(own: &InstalledRelease, found: &InstalledRelease) -> bool {
         && own.content() == found.content()
         && own.entry().target_values == found.entry().target_values
         && own.taken_values() == found.taken_values()
+}
+
+/// Forgets the agent in a chart of a Target that this management cluster has seen deleted. A later revocation has no Target to
+/// record it, and an agent that still has its account reports its key again.
+fn without_deleted_agent(cache: &Cache, name: &ObjectName, mut found: Installation) -> Installation {
+    let deleted = cache.predecessors();
+    // The status may have lagged behind the tasks.
+    let last = deleted.last(name).max(deleted.installation(name).map_or(0, |it| it.version));
+    if deleted.last(name) > 0 && found.version <= last {
+        let record = Arc::make_mut(&mut found.record);
+        (record.agent_key, record.had_reported) = (None, false);
+    }
+    found
 }
 
 /// Returns the newest installation for the Targets with this name: in the registry, in tasks, or in tasks that were deleted.

@@ -51,6 +51,8 @@ pub(crate) struct Past {
     has_chart_url: bool,
     /// Whether this writer has made the last pushed chart.
     has_own_push: bool,
+    /// Whether this management cluster has seen an earlier Target of this name deleted, and no chart has followed.
+    has_deleted_predecessor: bool,
     /// Whether another management cluster has taken over, so that the cluster runs its charts.
     pub(crate) is_replaced: bool,
     /// The second up to which bindings have come with a rebuild of the management cluster.
@@ -85,6 +87,7 @@ impl Past {
             installation,
             complete_up_to: complete.max(known.map(|it| it.up_to)).unwrap_or(-1),
             has_own_push: owned::newest(&pushed).is_some_and(|task| task.is_written_by(view.target)),
+            has_deleted_predecessor: view.cache.predecessors().last(view.name()) > 0,
             is_replaced: crate::render_artifact::is_replaced(view.cache, view.target),
             pushed: owned::newest(&pushed).cloned(),
             pending,
@@ -113,6 +116,19 @@ impl Past {
     /// Returns whether the status names a chart, so that a cluster may follow the Target.
     pub(crate) fn has_chart_url(&self) -> bool {
         self.has_chart_url
+    }
+
+    /// Returns whether the registry may have charts of another management cluster, of which the Target knows nothing yet.
+    pub(crate) fn is_unexplored(&self) -> bool {
+        !self.has_chart_url
+            && !self.has_deleted_predecessor
+            && self.installation.is_none()
+            && self.provenance.in_registry().is_none()
+    }
+
+    /// Returns whether the Target continues charts whose writer may still be at work, and only stops for a later chart.
+    pub(crate) fn may_have_rival(&self) -> bool {
+        self.version() > 0 && self.provenance.had_earlier_charts() && !self.has_deleted_predecessor
     }
 
     /// Returns the version of the newest chart; 0 if there is none.

@@ -1,4 +1,5 @@
-//! When a Target reads the registry although it needs no new chart. Its objects may come from a snapshot, which nothing else shows.
+//! When a Target reads the registry although it needs no new chart. Its objects may come from a snapshot, which nothing else shows. Or it
+//! has no Release, and must still take over from another management cluster.
 
 use solar_api::RolloutPhase;
 
@@ -12,6 +13,10 @@ use crate::rollout;
 use crate::targets::base::plan::TargetStep;
 use crate::targets::base::view::View;
 
+/// The seconds for which a Target without Releases looks for a predecessor. An older one may belong to a management cluster that was
+/// replaced long ago and has returned, and would find its successor.
+const NEW_FOR: i64 = 86_400;
+
 pub(crate) struct Precaution {
     look_up: TargetStep,
     /// The Releases whose open revision the Target seems to run. An undo may have followed the snapshot, so no further Target may
@@ -20,8 +25,10 @@ pub(crate) struct Precaution {
 }
 
 impl Precaution {
-    pub(crate) fn of(view: &View<'_>, past: &Past, registry: &CachedRegistry) -> Option<Self> {
-        if !past.provenance.must_read_registry() {
+    /// `is_idle`: the Target is not on its way to a chart, where it would look anyway.
+    pub(crate) fn of(view: &View<'_>, past: &Past, registry: &CachedRegistry, is_idle: bool) -> Option<Self> {
+        let is_new = is_idle && past.is_unexplored() && view.now.as_second() - view.target.created < NEW_FOR;
+        if !is_new && !past.provenance.must_read_registry() {
             return None;
         }
         let open_release = |entry: &InstalledRelease| {
@@ -32,7 +39,7 @@ impl Precaution {
         let unconfirmed: Vec<_> = past.running().filter_map(open_release).collect();
         let reported = view.cache.reports.get(view.name()).and_then(|it| it.observation.as_ref());
         let is_cluster_ahead = reported.is_some_and(|it| it.version > past.version());
-        (is_cluster_ahead || !unconfirmed.is_empty()).then(|| Self {
+        (is_new || is_cluster_ahead || !unconfirmed.is_empty()).then(|| Self {
             look_up: TargetStep::LookUpBootstrapHistory {
                 registry: registry.meta.name.clone(),
                 repository: registry.repository(&layout::bootstrap_repository(view.name())).into(),

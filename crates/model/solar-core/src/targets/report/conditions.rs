@@ -178,6 +178,13 @@ pub(crate) fn bootstrap_ready(
     )
 }
 
+/// `BootstrapReady` of a Target that needs no chart, if it could not look for earlier ones. That is no failure, since it has nothing to deliver.
+pub(crate) fn unread(view: &View<'_>, next: &NextChart) -> Option<Wanted> {
+    let cause = &view.memory.history_failure.as_ref().filter(|_| next.is_idle())?.cause;
+    let message = format!("Needs no chart yet, but could not look for those of an earlier Target: {cause}");
+    Some(Wanted::no(bootstrap_ready::TYPE, bootstrap_ready::WAITING, message))
+}
+
 /// Returns why a Target gets no chart while the last entry of `release` is unknown.
 pub(crate) fn unknown_entry(release: &ObjectName) -> String {
     format!(

@@ -40,7 +40,8 @@ pub(crate) fn of(
         registry.condition.clone(),
         releases.condition(),
         rendered.condition.clone(),
-        conditions::bootstrap_ready(bootstrap_chart, releases, next),
+        conditions::unread(view, next)
+            .unwrap_or_else(|| conditions::bootstrap_ready(bootstrap_chart, releases, next)),
     ];
     for wanted in &parts {
         condition::set(&mut status.conditions, wanted, view.target.meta.generation, view.now);
@@ -159,7 +160,7 @@ pub(crate) fn replaced(view: &View<'_>) -> api::TargetStatus {
 }
 
 /// Returns the status of a suspended Target. Of its conditions, only `Ready` changes. `announcement` is the chart with which it
-/// announces itself as a new writer.
+/// announces a new writer or a revocation.
 pub(crate) fn suspended(
     view: &View<'_>,
     past: &Past,
@@ -171,7 +172,9 @@ pub(crate) fn suspended(
         .conditions
         .retain(|it| it.type_ != bootstrap_ready::TYPE || it.reason != bootstrap_ready::REPLACED);
     let is_news = |task: &&Arc<CachedRenderTask>| {
-        task.bootstrap.as_ref().is_some_and(|it| it.record.writer != status.writer)
+        task.bootstrap
+            .as_ref()
+            .is_some_and(|it| it.record.writer != status.writer || it.record.revoked_at.is_some())
             && task.is_written_by(view.target)
     };
     if let Some(announced) = past.pushed_task().filter(is_news) {
@@ -180,7 +183,7 @@ pub(crate) fn suspended(
     }
     let failure =
         announcement.map(conditions::state_of_chart).filter(|it| it.reason == bootstrap_ready::FAILED);
-    let failure = failure.map(|it| format!(". It cannot take over from an earlier Target: {}", it.message));
+    let failure = failure.map(|it| format!(". It cannot record a takeover or a revocation: {}", it.message));
     // The workloads that it will lose count against their limits on other Targets, and a fault stays a fault.
     status.held = held::to_status(&next.holds, &status.held);
     status

@@ -137,6 +137,8 @@ fn a_target_only_gets_its_first_chart_for_a_reason() {
         ("unreached db; lacks web", "false"),
         ("removed db", "true"),
         ("removed db; target edge found", "false"),
+        ("target edge found rebuilt", "true"),
+        ("target edge unknown rebuilt", "false"),
         ("accepts db; release db restored-elsewhere", "true"),
     ] {
         check_with(

@@ -7,6 +7,7 @@ fn a_workload_that_this_target_has_not_seen_unbound_needs_a_confirmation() {
     const STAYS: &str = "last:db+inherited db:UnbindingNotSeen";
     for (words, expected) in [
         ("runs db; target edge found", "last:db+inherited db:UnbindingNotSeen wait:Bindings"),
+        ("runs db; target edge found rebuilt", STAYS),
         ("runs db; target edge found; accepts web", "last:db+inherited new:web db:UnbindingNotSeen"),
         ("runs db; target edge found; confirmed db", "gone:db"),
         ("runs db inherited", STAYS),
