@@ -123,7 +123,9 @@ impl World {
         let former = (plot == Plot::Takeover).then(Former::default);
         let former_writes = former.as_ref().map(|it| it.writes.clone());
         store.set_faults(move |request| {
-            former_writes.iter().for_each(|it| it.see(request));
+            if let Some(writes) = &former_writes {
+                writes.see(request);
+            }
             let fails = fail.load(Ordering::Relaxed) && request.repository.starts_with("charts/");
             if fails { Fault::status(503, "") } else { Fault::None }
         });

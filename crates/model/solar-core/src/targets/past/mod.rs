@@ -40,6 +40,7 @@ use crate::targets::base::view::View;
 /// | [`entries`](Self::entries): what may it run? | every rule that must not lose a workload |
 /// | [`pushed_entries`](Self::pushed_entries): what can it have fetched? | the choice between rivals |
 /// | [`planned_entries`](Self::planned_entries): what does it get next? | the state of deliveries, and the wait for restored bindings |
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Past {
     /// The last pushed chart and all later ones, joined. `None` if no chart is known.
     installation: Option<Installation>,
