@@ -369,6 +369,16 @@ fn a_missing_grant_fails_and_one_for_an_unreadable_team_is_not_confirmed() {
 }
 
 #[test]
+fn apply_waits_while_a_new_api_server_fills_its_cache() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(TWO, json!({})).await;
+        let cold = FaultRule::new(Fault::too_many_requests(1)).verb(Verb::List).resource("targets").times(3);
+        git.sim.server.add_fault(cold);
+        git.spec("web", replicas(2)).merge(0, "2 installed").await;
+    });
+}
+
+#[test]
 fn a_crash_right_after_the_first_healthy_report_fails_without_stages() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;

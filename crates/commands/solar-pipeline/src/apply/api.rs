@@ -7,6 +7,7 @@ use http::Method;
 use kube::Client;
 use serde_json::{Value, json};
 use solar_fleet::Problem;
+use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::fields::MANAGER;
 use crate::record::{Key, Place};
@@ -55,7 +56,27 @@ pub(super) fn is_unserved(problem: &Problem) -> bool {
     matches!(problem, Problem::NotFound | Problem::Server { code: 404, .. })
 }
 
+/// Sends a request, and repeats it within [`TIMEOUT`] while the server throttles. A new server does that until it has filled a cache.
 async fn send(
+    client: &Client,
+    method: Method,
+    url: &str,
+    body: Option<(&str, &Value)>,
+) -> Result<Value, Problem> {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        let answer = timeout_at(deadline, send_once(client, method.clone(), url, body)).await;
+        let answer = answer.unwrap_or(Err(Problem::TimedOut(TIMEOUT)));
+        let Err(Problem::Throttled(wait)) = &answer else { return answer };
+        let wait = wait.unwrap_or(Duration::from_secs(1));
+        if wait >= deadline.saturating_duration_since(Instant::now()) {
+            return answer;
+        }
+        sleep(wait).await;
+    }
+}
+
+async fn send_once(
     client: &Client,
     method: Method,
     url: &str,
@@ -69,9 +90,7 @@ async fn send(
         None => request.body(Vec::new()),
     };
     let request = request.map_err(|error| Problem::Invalid(error.to_string()))?;
-    Ok(tokio::time::timeout(TIMEOUT, client.request(request))
-        .await
-        .map_err(|_| Problem::TimedOut(TIMEOUT))??)
+    Ok(client.request(request).await?)
 }
 
 /// Returns JSON that means the same as YAML, because the server reads an applied object as that.
