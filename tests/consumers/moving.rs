@@ -148,6 +148,16 @@ fn a_dependent_is_installed_and_upgraded_after_its_dependency_and_removed_before
     assert_eq!(story.follow("edge"), ["uninstalled bootstrap-db-app: removed"]);
 }
 
+/// Approves as soon as the upgraded controller asks for that again, and returns the output.
+fn approve(story: &Story) -> String {
+    let mut ran = (None, String::new());
+    story.until("the rollout waits for its approval", || {
+        ran = story.rollout("approve");
+        ran.0 == Some(0)
+    });
+    ran.1
+}
+
 #[test]
 fn an_upgrade_of_the_controller_during_a_rollout_restarts_no_pod_and_the_approval_continues_it() {
     let Some(mut story) = Story::modelled_empty("open-rollout") else { return };
@@ -159,7 +169,7 @@ fn an_upgrade_of_the_controller_during_a_rollout_restarts_no_pod_and_the_approva
     story.controller.start();
     assert_eq!(story.follow("late"), NOTHING);
     assert_eq!(story.report("late"), ["app is Installed"]);
-    assert_eq!(story.rollout("approve"), (Some(0), "Revision r2c0bba45d may enter stage late.\n".to_owned()));
+    assert_eq!(approve(&story), "Revision r2c0bba45d may enter stage late.\n");
     assert_eq!(story.follow("late"), ["upgraded bootstrap-app-app"]);
 }
 
@@ -178,7 +188,7 @@ fn an_upgrade_of_the_controller_during_a_rollout_and_a_removal_changes_no_worklo
     assert_eq!(story.report("late"), ["app is Installed", "cache is Installed", "db is handed over"]);
     assert_eq!(story.follow("late"), NOTHING);
     assert_eq!(story.report("late"), ["app is Installed", "cache is Installed"]);
-    assert_eq!(story.rollout("approve"), (Some(0), "Revision r1417b4adb may enter stage late.\n".to_owned()));
+    assert_eq!(approve(&story), "Revision r1417b4adb may enter stage late.\n");
     assert_eq!(story.follow("late"), ["upgraded bootstrap-app-app"]);
     story.delete("ReleaseBinding", "late-cache");
     assert_eq!(story.follow("late"), ["uninstalled bootstrap-cache-app: removed"]);
