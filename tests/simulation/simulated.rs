@@ -11,7 +11,8 @@ use crate::trace::Keep;
 use crate::{Story, all, story};
 
 /// The seeds that always run as tests. Seeds that once found a bug stay here.
-const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 41, 65, 73, 100, 137, 140_975, 141_572];
+const SEEDS: &[u64] =
+    &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 41, 65, 73, 100, 137, 140_975, 141_572, 1_799_097_661_095];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 /// 3, 17 and 30 have `maxOffline`.
 const ROLLOUT_SEEDS: &[u64] =

@@ -79,7 +79,9 @@ impl Claim {
             }
             None => (newest.writer.as_deref().unwrap_or_default().into(), Role::Gone(*highest)),
         };
-        let ids = all.iter().filter_map(|(_, it)| it.writer.as_deref().map(Box::from));
+        // Also those of other hosts, which may be further names of this registry.
+        let everywhere = versions(cache, artifact).into_iter();
+        let ids = everywhere.filter_map(|(_, it)| it.writer.as_deref().map(Box::from));
         Some(Self {
             newest: Arc::clone(newest),
             pushed: pushed.iter().map(|(version, _)| *version).max(),
