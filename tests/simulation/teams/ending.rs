@@ -151,6 +151,7 @@ impl World {
             self.pass(60).await;
             self.confirm_removals().await;
             self.approve().await;
+            self.resume_withdrawn_cart().await;
             self.approve_cart().await;
             self.record_checks("--pass").await;
             self.commit_again_if_asked();

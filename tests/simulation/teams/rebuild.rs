@@ -134,6 +134,16 @@ impl World {
         }
     }
 
+    /// A later commit may still have the chart that an undo has withdrawn. The team then follows the message, and tries it again.
+    pub async fn resume_withdrawn_cart(&mut self) {
+        let release = self.sim.server.get_object("Release", "shop", &self.apps[CART].release_name());
+        let conditions = release.unwrap_or_default()["status"]["conditions"].take();
+        let is_withdrawn = conditions.as_array().into_iter().flatten().any(|it| it["reason"] == "Withdrawn");
+        if self.rebuild.is_some() && self.git.is_applied() && is_withdrawn {
+            self.steer_cart("resume").await;
+        }
+    }
+
     /// Teams commit changes, and people keep some of them from some clusters.
     async fn stop_changes(&mut self) {
         if let Some(site) = self.rng.choice(SITES).filter(|_| self.rng.u32(0..3) > 0) {
