@@ -1,4 +1,4 @@
-//! Describes the Releases that wait for a person: those that differ from what runs, and those that run without a binding.
+//! Describes the Releases that wait for a person, because they differ from what runs, or run without a binding.
 
 use std::collections::BTreeMap;
 

@@ -9,7 +9,7 @@
 //! | `write`, `tags` | the steps on the API server, and in the registry |
 //! | `downgrade` | the check before a version is raised |
 //! | `marks` | the last step of taking a fleet back |
-//! | `summary`, `held` | what was done, and what is left |
+//! | `summary`, `held` | the steps that were taken, and the remaining ones |
 //!
 //! Each step follows from stored objects. So a run can be killed at any time, and the next one goes on.
 //!

@@ -1,4 +1,4 @@
-//! Says what a run has done, and what is left for a person.
+//! Says what a run has done, and what a person still has to do.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -35,7 +35,7 @@ fn written<Api: serde::de::DeserializeOwned, Cached: for<'a> From<&'a Api>>(
     edits.filter_map(|it| Some((it.key.object_name(), parse(it.after?)?))).collect()
 }
 
-/// Asks for the Targets that the `edits` may move: in their own namespaces, and in those that these grant access.
+/// Asks for the Targets that the `edits` may move: in the namespaces of the edits, and in each namespace with a grant there.
 fn ask(snapshot: &Snapshot, edits: &[Edit<'_>]) {
     for name in edits.iter().filter(|it| may_move(it)).map(|it| it.key.object_name()) {
         snapshot.ask(Query::all("ReferenceGrant", Some(name.namespace.clone())));

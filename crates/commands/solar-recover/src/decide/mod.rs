@@ -185,7 +185,7 @@ fn without_report(facts: &Facts<'_>) -> Standing {
 }
 
 /// Returns whether the Target has begun its charts without reading the last one before them. A controller that may not list tags
-/// only finds those that follow version 1 without a gap, and takes the time as its first version.
+/// only finds the versions that follow version 1 without a gap, and takes the time as its first version.
 fn has_missed_charts(facts: &Facts<'_>) -> bool {
     /// No count of charts gets this high.
     const EARLIEST_TIME: i64 = 1_000_000_000;

@@ -39,7 +39,7 @@ pub struct Claim {
 /// How far the Target has come as the writer of a repository.
 #[derive(Debug, PartialEq)]
 enum Role {
-    /// It has pushed nothing under its present id, so it is the one that takes over.
+    /// It has pushed nothing under its present id, so it is taking over.
     New,
     /// It has pushed a chart, and has replaced these writers with it.
     Announced(Vec<String>),
@@ -79,7 +79,7 @@ impl Claim {
             }
             None => (newest.writer.as_deref().unwrap_or_default().into(), Role::Gone(*highest)),
         };
-        // Also those of other hosts, which may be further names of this registry.
+        // The writers on other hosts count, too, because a registry can have several names.
         let everywhere = versions(cache, artifact).into_iter();
         let ids = everywhere.filter_map(|(_, it)| it.writer.as_deref().map(Box::from));
         Some(Self {
@@ -181,7 +181,7 @@ fn bootstraps_beside<'a>(
     all.filter(|it| it.coordinates.base_url == artifact.coordinates.base_url)
 }
 
-/// Returns those of them that are the newest chart of a deleted Target.
+/// Returns the newest bootstrap chart of each deleted Target beside `artifact`.
 fn last_charts<'a>(
     cache: &'a Cache,
     artifact: &'a CachedRenderArtifact,

@@ -58,7 +58,7 @@ impl Triggers for CachedRenderArtifact {
     }
 }
 
-/// Adds the artifact, those that have to copy its mark, and the Target that a finding stops, with its tasks.
+/// Adds the artifact, the artifacts that have to copy its mark, and the Target that a finding stops, with its tasks.
 fn wake_for_mark(
     cache: &Cache,
     old: Option<&CachedRenderArtifact>,

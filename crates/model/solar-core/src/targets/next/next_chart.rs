@@ -120,7 +120,7 @@ pub(crate) fn plan(facts: &Facts<'_>, timers: &mut Timers) -> NextChart {
 
 /// Returns whether a Target without any workload has a chart all the same. A cluster may already follow it, or needs a chart to be
 /// connected while it waits for its first stage. A Target that waits for the holds of others must also look for earlier charts, which
-/// may have these workloads, and it only does that on its way to a chart. One that has found charts announces itself.
+/// may have these workloads, and it only does that on its way to a chart. A Target that has found charts announces itself.
 fn needs_empty_chart(facts: &Facts<'_>, bound: &[Bound<'_>]) -> bool {
     let has_own_records = facts.past.provenance.is_own() && !facts.past.removed().is_empty();
     let only_awaits_stages = !bound.is_empty() && bound.iter().all(|it| it.outcome == NextEntry::NotReached);
