@@ -7,6 +7,13 @@ use serde_json::Value;
 const FLUX: &str = "kustomize.toolkit.fluxcd.io/";
 const ARGO: &str = "argocd.argoproj.io/";
 const POLICY: &str = "helm.sh/resource-policy";
+/// The annotations with which Helm, kpt and kapp keep an object.
+const KEEPING: [(&str, &str); 4] = [
+    (POLICY, "keep"),
+    ("cli-utils.sigs.k8s.io/on-remove", "keep"),
+    ("client.lifecycle.config.k8s.io/deletion", "detach"),
+    ("kapp.k14s.io/delete-strategy", "orphan"),
+];
 
 const DRIFT: &str =
     "Helm applies the object, and reverts what others change: list such fields in helm.driftDetection.ignore";
@@ -92,6 +99,18 @@ fn effects(key: &str, value: &str) -> Vec<Effect> {
         None if key == "config.kubernetes.io/local-config" && value != "false" => vec![lost(key, APPLIED)],
         _ => Vec::new(),
     }
+}
+
+/// Returns the key of the annotation or label by which `object` tells Flux, Argo CD, Helm, kpt or kapp not to delete it.
+pub fn mark_against_pruning(object: &Value) -> Option<&str> {
+    let entries = |field: &str| object["metadata"][field].as_object().into_iter().flatten();
+    let mut marks = entries("annotations").chain(entries("labels").filter(|(key, _)| key.starts_with(FLUX)));
+    let found = marks.find(|(key, value)| {
+        let value = value.as_str().unwrap_or_default().trim();
+        KEEPING.iter().any(|(name, word)| name == key && value.eq_ignore_ascii_case(word))
+            || effects(key, value).contains(&Effect::Keep)
+    });
+    found.map(|(key, _)| key.as_str())
 }
 
 /// Turns protection from pruning into Helm's own, and returns what is lost, as predicates.

@@ -41,6 +41,7 @@ use solar_process::git::top;
 pub use solar_render::folder::Package;
 use tokio_util::sync::CancellationToken;
 
+pub use self::annotations::mark_against_pruning;
 pub use self::built::{Chart, Object};
 pub use self::commit::Commit;
 use self::context::Context;

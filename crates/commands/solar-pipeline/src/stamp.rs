@@ -25,6 +25,9 @@ pub struct Stamp {
     /// The pause, approvals, skips and expedite in git.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub orders: Map<String, Value>,
+    /// Whether the set's files lack the object, but `--prune` has spared it. Another set may then take it over without a flag.
+    #[serde(default, rename = "spared", skip_serializing_if = "std::ops::Not::not")]
+    pub is_spared: bool,
 }
 
 /// Returns the value of [`Stamp::spec`] for an object. Defaults and orders do not count, so a manifest and its stored object have the

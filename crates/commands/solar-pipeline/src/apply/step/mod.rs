@@ -88,6 +88,7 @@ pub(super) fn decide(
         manifest: manifest.hash(),
         spec: stamp::hashes(key, git),
         orders: if is_release { orders::of(git) } else { Orders::new() },
+        is_spared: false,
     };
     let mut applied = marked(manifest, set, &new);
     let Some(object) = object else {
@@ -96,10 +97,12 @@ pub(super) fn decide(
     };
 
     let old = Stamp::of(object);
-    if let Some(other) = old.as_ref().map(|it| &it.set).filter(|it| **it != new.set && !flags.take_over) {
+    let owner = old.as_ref().filter(|it| !it.is_spared).map(|it| &it.set);
+    if let Some(other) = owner.filter(|it| **it != new.set && !flags.take_over) {
         let (namespace, name) = other.split_once('/').unwrap_or_default();
         return Err(format!(
-            "it belongs to set {other}. To apply that set, pass `-n {namespace} --name {name}`. To move it to set {set}, add --take-over"
+            "it belongs to set {other}. To apply that set, pass `-n {namespace} --name {name}`. To move it to set {set}, \
+             repeat this after that set was applied with --prune and without it, or add --take-over"
         ));
     }
     let stored = Stored::new(key, object, old.as_ref());
