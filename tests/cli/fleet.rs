@@ -156,6 +156,24 @@ fn trace_shows_what_it_can_without_a_permission_or_definition() {
 }
 
 #[test]
+fn commands_wait_out_a_429_unless_it_asks_for_more_than_a_minute() {
+    let fleet = Fleet::new(&[]);
+    for arguments in [&["status"][..], &["trace", "target/fleet/edge-1"], &["bootstrap", "fleet/edge-1"]] {
+        let usual = fleet.run(arguments);
+        fleet.forbid(FaultRule::new(Fault::too_many_requests(1)).resource("targets").times(1));
+        let throttled = fleet.run(arguments);
+        assert_eq!(
+            (throttled.status, text(&throttled.stderr)),
+            (usual.status, text(&usual.stderr)),
+            "{arguments:?}"
+        );
+    }
+    fleet.forbid(FaultRule::new(Fault::too_many_requests(61)).resource("targets"));
+    let said = text(&fleet.run(&["trace", "target/fleet/edge-1"]).stderr);
+    assert!(said.contains("throttled by the API server"), "{said}");
+}
+
+#[test]
 fn bad_input_gives_one_clear_sentence() {
     let fleet = Fleet::new(&["Profile"]);
     fleet.forbid(forbidden().resource("targets").name("edge-1"));

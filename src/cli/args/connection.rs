@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use solar_cluster::Connection;
+use solar_cluster::{Connection, throttling};
 use solar_core::naming::object::ObjectName;
+use solar_terminal::warn;
 use tokio::runtime::{self, Runtime};
 
 use crate::adapters::kubernetes::{Cluster, ConnectError};
@@ -83,11 +84,17 @@ impl ConnectArgs {
         let connected = runtime.block_on(async {
             let cluster = Cluster::find(self.kubeconfig.as_deref(), self.context.as_deref()).await?;
             let (namespace, url) = (cluster.namespace(), cluster.url().to_string());
-            Ok((cluster.client()?, namespace, url))
+            Ok((client(cluster)?, namespace, url))
         });
         let (client, namespace, url) = connected.map_err(|error: ConnectError| error.to_string())?;
         Ok(Connection { runtime, client, namespace, url })
     }
+}
+
+/// Returns the client of a command, which waits out a 429. The controller and the agent schedule their own retries instead.
+pub(in crate::cli) fn client(cluster: Cluster) -> Result<kube::Client, ConnectError> {
+    let notice = format!("The API server {} has answered 429 (too many requests): waiting", cluster.url());
+    Ok(throttling::patient(cluster.client()?, move || warn(&notice)))
 }
 
 /// Prepares a runtime for requests.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use serde_json::Value;
+use solar_cluster::throttling::LONGEST_WAIT;
 use solar_cluster::{Connection, explain};
 use solar_convert::{Cluster, Disk, File, KINDS, Options, Repository, Write, is_own, normalize, slug};
 use solar_fleet::Problem;
@@ -17,7 +18,7 @@ use solar_terminal::{say, warning};
 use crate::cli::args::connection::{ConnectArgs, namespace_name};
 
 /// Time limit of a request.
-const TIMEOUT: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_mins(1).saturating_add(LONGEST_WAIT);
 
 /// The flags of `convert`.
 #[derive(Clone, Debug, Args)]

@@ -55,7 +55,8 @@ impl UiArgs {
         }
         let cluster =
             Cluster::find(self.connect.kubeconfig.as_deref(), self.connect.context.as_deref()).await;
-        let anonymous = cluster.and_then(|it| it.anonymous().client()).map_err(|error| error.to_string())?;
+        let anonymous =
+            cluster.and_then(|it| connection::client(it.anonymous())).map_err(|error| error.to_string())?;
         Ok(Audience::Team(Box::new(Readers::new(client.clone(), anonymous))))
     }
 }

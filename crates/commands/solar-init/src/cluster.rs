@@ -5,11 +5,12 @@ use std::time::Duration;
 use kube::api::{Api, ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, PostParams};
 use serde_json::{Value, json};
 use solar_cluster::access::describe;
+use solar_cluster::throttling::LONGEST_WAIT;
 use solar_cluster::{Connection, unreachable};
 use solar_fleet::Problem;
 
 /// How long one request may take.
-const TIMEOUT: Duration = Duration::from_secs(25);
+const TIMEOUT: Duration = Duration::from_secs(25).saturating_add(LONGEST_WAIT);
 /// How often, and after which pause, to ask again for something that Kubernetes has yet to do.
 const LOOKS: (u32, Duration) = (240, Duration::from_millis(250));
 
@@ -52,18 +53,14 @@ impl Cluster<'_> {
         }
     }
 
-    /// Sends a request, and repeats it while the API server fills the cache of a new kind.
-    pub async fn send<T>(self, request: impl AsyncFn() -> Result<T, kube::Error>) -> Result<T, Problem> {
-        for _ in 0..LOOKS.0 {
-            let answer = tokio::time::timeout(TIMEOUT, request()).await;
-            match answer.map_err(|_| Problem::TimedOut(TIMEOUT))?.map_err(Problem::from) {
-                Err(Problem::Throttled(_)) => tokio::time::sleep(LOOKS.1).await,
-                // This is the answer for a kind without a CRD.
-                Err(Problem::Server { code: 404, .. }) => return Err(Problem::NotFound),
-                answer => return answer,
-            }
+    /// Sends a request with a time limit.
+    pub async fn send<T>(self, request: impl Future<Output = Result<T, kube::Error>>) -> Result<T, Problem> {
+        let answer = tokio::time::timeout(TIMEOUT, request).await.map_err(|_| Problem::TimedOut(TIMEOUT))?;
+        match answer.map_err(Problem::from) {
+            // This is the answer for a kind without a CRD.
+            Err(Problem::Server { code: 404, .. }) => Err(Problem::NotFound),
+            answer => answer,
         }
-        Err(Problem::Throttled(None))
     }
 
     /// Describes a failed request, without any content of the response.
@@ -75,7 +72,7 @@ impl Cluster<'_> {
     }
 
     pub async fn get(self, kind: Kind<'_>, namespace: &str, name: &str) -> Result<Option<Value>, String> {
-        match self.send(async || self.api(kind, namespace).get(name).await).await {
+        match self.send(self.api(kind, namespace).get(name)).await {
             Ok(object) => Ok(Some(json!(object))),
             Err(Problem::NotFound) => Ok(None),
             Err(problem) => Err(self.failed(&format!("read {}", shown(kind, namespace, name)), problem)),
@@ -95,7 +92,7 @@ impl Cluster<'_> {
         namespace: &str,
         selection: &ListParams,
     ) -> Result<Option<Vec<Value>>, String> {
-        match self.send(async || self.api(kind, namespace).list(selection).await).await {
+        match self.send(self.api(kind, namespace).list(selection)).await {
             Ok(list) => Ok(Some(list.iter().map(|it| json!(it)).collect())),
             Err(Problem::NotFound) => Ok(None),
             Err(problem) => Err(self.failed(&format!("list the kind {}", kind.1), problem)),
@@ -108,7 +105,7 @@ impl Cluster<'_> {
         let action = format!("create {}", shown(kind, namespace, name));
         let body = serde_json::from_value(object.clone()).map_err(|_| format!("cannot {action}"))?;
         let params = PostParams { field_manager: Some("solar-init".to_owned()), ..PostParams::default() };
-        match self.send(async || self.api(kind, namespace).create(&params, &body).await).await {
+        match self.send(self.api(kind, namespace).create(&params, &body)).await {
             Ok(_) => Ok(true),
             Err(Problem::AlreadyExists) => Ok(false),
             Err(problem) => Err(self.failed(&action, problem)),
@@ -122,7 +119,7 @@ impl Cluster<'_> {
             resource_version: Some(text(stored, "/metadata/resourceVersion").to_owned()),
             uid: None,
         });
-        match self.send(async || self.api(kind, namespace).delete(name, &params).await).await {
+        match self.send(self.api(kind, namespace).delete(name, &params)).await {
             Ok(_) | Err(Problem::NotFound) => Ok(()),
             Err(problem) => Err(self.failed(&format!("delete {}", shown(kind, namespace, name)), problem)),
         }

@@ -145,7 +145,7 @@ async fn check_crds(cluster: Cluster<'_>) -> Result<(), String> {
 async fn until_served(cluster: Cluster<'_>, namespace: &str) -> Result<(), String> {
     let kinds: Vec<_> = solar_api::crds().into_iter().map(|it| it.spec.names.kind).collect();
     let served = eventually(async || {
-        let listed = cluster.send(async || cluster.0.client.list_api_group_resources(OWN_API).await).await;
+        let listed = cluster.send(cluster.0.client.list_api_group_resources(OWN_API)).await;
         let has = |kind: &String| listed.iter().flat_map(|it| &it.resources).any(|it| it.kind == *kind);
         Ok(kinds.iter().all(has).then_some(()))
     });

@@ -106,7 +106,7 @@ async fn is_allowed(cluster: Cluster<'_>, right: &Right) -> Result<bool, String>
         verb: Some(verb),
         ..ResourceAttributes::default()
     };
-    let answer = cluster.send(async || may(&cluster.0.client, attributes.clone()).await).await;
+    let answer = cluster.send(may(&cluster.0.client, attributes)).await;
     answer.map_err(|problem| cluster.failed("check your rights", problem))
 }
 

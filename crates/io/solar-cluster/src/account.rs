@@ -8,12 +8,13 @@ use serde_json::{Value, json};
 use solar_core::naming::object::ObjectName;
 use solar_fleet::Problem;
 
+use crate::throttling::LONGEST_WAIT;
 use crate::{Connection, explain};
 
 /// How often, and after which pause, to look for the token in a new Secret.
 const LOOKS: (u32, Duration) = (240, Duration::from_millis(250));
 /// How long one look may take.
-const TIMEOUT: Duration = Duration::from_secs(25);
+const TIMEOUT: Duration = Duration::from_secs(25).saturating_add(LONGEST_WAIT);
 
 /// Returns the Secret `name`, in which Kubernetes puts a token of `account` that never expires.
 pub fn token_secret(namespace: &str, name: &str, account: &str) -> Value {
@@ -31,11 +32,9 @@ pub async fn issued_token(connection: &Connection, name: &ObjectName) -> Result<
     let api: Api<Secret> = Api::namespaced(connection.client.clone(), &name.namespace);
     for _ in 0..LOOKS.0 {
         let answer = tokio::time::timeout(TIMEOUT, api.get_opt(&name.name)).await;
-        let secret = match answer.map_or(Err(Problem::TimedOut(TIMEOUT)), |it| it.map_err(Problem::from)) {
-            Ok(secret) => secret,
-            Err(Problem::Throttled(_)) => None,
-            Err(problem) => return Err(explain(&format!("Secret {name}"), &connection.url, &problem)),
-        };
+        let answer = answer.map_or(Err(Problem::TimedOut(TIMEOUT)), |it| it.map_err(Problem::from));
+        let secret =
+            answer.map_err(|problem| explain(&format!("Secret {name}"), &connection.url, &problem))?;
         let token = secret.and_then(|it| String::from_utf8(it.data?.remove("token")?.0).ok());
         if let Some(token) = token.filter(|it| !it.is_empty()) {
             return Ok(token);

@@ -5,6 +5,7 @@
 pub mod access;
 pub mod account;
 pub mod login;
+pub mod throttling;
 
 use kube::api::Patch;
 use kube::{Api, Client};

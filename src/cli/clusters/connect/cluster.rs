@@ -15,13 +15,10 @@ use solar_api::names::LAST_APPLIED_ANNOTATION;
 use solar_report::BOOTSTRAP;
 
 use super::settings::{self, Installed};
-use super::{POLL_INTERVAL, checks, note, warning};
+use super::{checks, note, warning};
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::agent::token::{FIELD_MANAGER, KUBECONFIG_KEY, NAME};
 use crate::agent::{flux, handover, problem};
-
-/// How often a throttled list is repeated.
-const RETRIES: usize = 20;
 
 /// The target cluster.
 pub(super) struct TargetCluster<'a> {
@@ -94,15 +91,7 @@ impl TargetCluster<'_> {
     pub async fn bootstrap(&self, resource: &ApiResource) -> Result<Option<Value>, String> {
         let api = flux::api(self.client.clone(), Some(self.namespace), resource);
         let by_name = ListParams::default().fields(&format!("metadata.name={BOOTSTRAP}"));
-        let mut listed = api.list(&by_name).await.map_err(problem);
-        // Right after Flux is installed, the API server refuses lists until it has filled its cache.
-        for _ in 0..RETRIES {
-            if matches!(listed, Err(Problem::Throttled { .. })) {
-                tokio::time::sleep(POLL_INTERVAL).await;
-                listed = api.list(&by_name).await.map_err(problem);
-            }
-        }
-        match listed {
+        match api.list(&by_name).await.map_err(problem) {
             Ok(list) => Ok(list.into_iter().next().map(|object| json!(object))),
             Err(Problem::NotFound) => Err(format!(
                 "the cluster {} has no Flux, or one older than 2.6: it lacks {} of {}. Run `flux install` there",

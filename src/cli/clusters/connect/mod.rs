@@ -26,6 +26,7 @@ use self::cluster::TargetCluster;
 use super::agent::account::Account;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Cluster, Namespaced, kind_name};
+use crate::cli::args::connection;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -49,7 +50,7 @@ pub fn run(args: &ConnectClusterArgs) -> Result<(), String> {
     management.runtime.block_on(Box::pin(async {
         let file = args.cluster_kubeconfig.as_deref().or(args.connect.kubeconfig.as_deref());
         let found = Cluster::find(file, args.cluster_context.as_deref()).await;
-        let opened = found.and_then(|found| Ok((found.url().to_string(), found.client()?)));
+        let opened = found.and_then(|found| Ok((found.url().to_string(), connection::client(found)?)));
         let (url, client) = opened.map_err(|error| {
             error
                 .to_string()

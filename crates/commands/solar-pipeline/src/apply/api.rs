@@ -6,13 +6,14 @@ use std::time::Duration;
 use http::Method;
 use kube::Client;
 use serde_json::{Value, json};
+use solar_cluster::throttling::LONGEST_WAIT;
 use solar_fleet::Problem;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::timeout;
 
 use crate::fields::MANAGER;
 use crate::record::{Key, Place};
 
-/// How long one request may take.
+/// How long one request may take, apart from waiting out a 429.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(25);
 /// How many requests are sent at once.
 pub(super) const WIDTH: usize = 8;
@@ -56,27 +57,15 @@ pub(super) fn is_unserved(problem: &Problem) -> bool {
     matches!(problem, Problem::NotFound | Problem::Server { code: 404, .. })
 }
 
-/// Sends a request, and repeats it within [`TIMEOUT`] while the server throttles. A new server does that until it has filled a cache.
-async fn send(
-    client: &Client,
-    method: Method,
-    url: &str,
-    body: Option<(&str, &Value)>,
+/// Fails if `request` takes longer than `limit`.
+pub(super) async fn within(
+    limit: Duration,
+    request: impl Future<Output = Result<Value, Problem>>,
 ) -> Result<Value, Problem> {
-    let deadline = Instant::now() + TIMEOUT;
-    loop {
-        let answer = timeout_at(deadline, send_once(client, method.clone(), url, body)).await;
-        let answer = answer.unwrap_or(Err(Problem::TimedOut(TIMEOUT)));
-        let Err(Problem::Throttled(wait)) = &answer else { return answer };
-        let wait = wait.unwrap_or(Duration::from_secs(1));
-        if wait >= deadline.saturating_duration_since(Instant::now()) {
-            return answer;
-        }
-        sleep(wait).await;
-    }
+    timeout(limit, request).await.unwrap_or(Err(Problem::TimedOut(limit)))
 }
 
-async fn send_once(
+async fn send(
     client: &Client,
     method: Method,
     url: &str,
@@ -90,7 +79,7 @@ async fn send_once(
         None => request.body(Vec::new()),
     };
     let request = request.map_err(|error| Problem::Invalid(error.to_string()))?;
-    Ok(client.request(request).await?)
+    within(TIMEOUT + LONGEST_WAIT, async { Ok(client.request(request).await?) }).await
 }
 
 /// Returns JSON that means the same as YAML, because the server reads an applied object as that.

@@ -9,7 +9,7 @@ use solar_fleet::Problem;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::api::{Endpoint, Mode, Resource, TIMEOUT};
+use super::api::{Endpoint, Mode, Resource, TIMEOUT, within};
 use super::manifest::Manifest;
 use super::{Job, Line};
 use crate::record::{ENTRY, Key, Record, Set};
@@ -112,9 +112,10 @@ impl<'a> Ledger<'a> {
             .clone()
             .unwrap_or_else(|| json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata }));
         object["data"][ENTRY] = json!(record).to_string().into();
+        // The limit includes the wait after a 429, because the lock expires meanwhile.
         let stored = match self.stored {
-            Some(_) => self.endpoint.replace(&object, Mode::Real).await?,
-            None => self.endpoint.create(&object, Mode::Real).await?,
+            Some(_) => within(TIMEOUT, self.endpoint.replace(&object, Mode::Real)).await?,
+            None => within(TIMEOUT, self.endpoint.create(&object, Mode::Real)).await?,
         };
         (self.stored, self.record) = (Some(stored), record.clone());
         Ok(())
