@@ -89,13 +89,15 @@ pub(super) fn is_crd(key: &Key) -> bool {
 pub(super) fn rank(key: &Key) -> u8 {
     match key.own_kind() {
         None if key.is_core("Namespace") || is_crd(key) => 0,
-        None if key.kind.ends_with("RoleBinding") => 2,
-        None => 1,
-        Some("Registry" | "ReferenceGrant") => 3,
-        Some("RegistryBinding" | "Component") => 4,
-        Some("Target" | "ComponentVersion") => 5,
-        Some("Release") => 6,
-        Some(_) => 7,
+        // Kubernetes deletes the token Secret of an account that does not exist yet.
+        None if key.is_core("ServiceAccount") => 1,
+        None if key.kind.ends_with("RoleBinding") => 3,
+        None => 2,
+        Some("Registry" | "ReferenceGrant") => 4,
+        Some("RegistryBinding" | "Component") => 5,
+        Some("Target" | "ComponentVersion") => 6,
+        Some("Release") => 7,
+        Some(_) => 8,
     }
 }
 
@@ -154,7 +156,7 @@ fn defined_by(crd: &Value, api_version: &str, kind: &str) -> Option<Resource> {
 }
 
 /// Gives `object` the form in which the server stores it, as far as that is known, and returns its key.
-fn normalize(object: &mut Value, namespace: &str) -> Result<Key, String> {
+pub(super) fn normalize(object: &mut Value, namespace: &str) -> Result<Key, String> {
     solar_input::drop_nulls(object);
     strip(object);
     let text = |path: &[&str]| match fields::get(object, path) {

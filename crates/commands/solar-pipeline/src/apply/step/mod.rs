@@ -139,9 +139,9 @@ pub(super) fn decide(
             old.spec.get(it) == new.spec.get(it) && (it != "rollout" || old.orders == new.orders)
         })
     };
-    let mut overwritten = names(
-        changed.iter().chain(&removed).filter(|it| is_same || stored.is_patched(it) || is_as_before(it)),
-    );
+    let is_edited = |path: &&Path| stored.is_patched(path) || is_as_before(path);
+    let mut overwritten =
+        names(changed.iter().filter(|it| is_same || is_edited(it)).chain(removed.iter().filter(is_edited)));
     if flags.overwrite {
         overwritten.extend(names(&added));
         removed.append(&mut added);
@@ -150,7 +150,7 @@ pub(super) fn decide(
         removed.push(PAUSE_MARK.map(str::to_owned).into());
     }
     let needs_replacement = |path: &Path| match fields::get(object, path) {
-        Some(Value::Array(_)) => fields::owners(object, path) != [MANAGER],
+        Some(Value::Array(_)) => !fields::is_only_applied(object, path),
         stored => stored.is_some_and(Value::is_object),
     };
     // A field that returns to its default is not applied, so a second owner would keep its value.
