@@ -99,6 +99,43 @@ fn the_chart_of_the_agent_keeps_what_connect_has_set_and_connect_keeps_what_the_
 }
 
 #[test]
+fn the_chart_of_the_agent_keeps_the_mirror_and_the_memory_limit_of_a_cluster() {
+    let Some((cluster, namespace)) = start("agent-mirror") else { return };
+    let solar = |arguments: &str| run(&cluster, test_support::program::path(), arguments);
+    let connect = format!(
+        "connect {namespace}/lab --flux-namespace {namespace} --cluster-kubeconfig {} --timeout 1s \
+         --agent-image site.test:5000/hub/solar:1",
+        cluster.path("kubeconfig").display()
+    );
+    assert_says(solar(&connect), false, "has no Pod");
+    let agent = format!("/apis/apps/v1/namespaces/{namespace}/deployments/solar-agent");
+    let containers = || cluster.get(&agent).unwrap()["spec"]["template"]["spec"]["containers"].take();
+    let mut raised = containers();
+    raised[0]["resources"]["limits"]["memory"] = "1Gi".into();
+    cluster.patch(&agent, &json!({ "spec": { "template": { "spec": { "containers": raised } } } }));
+
+    for (image, values, expected) in [
+        ("a.test/solar:2", "", ["site.test:5000/hub/solar:2", "1Gi"]),
+        ("b.test/solar:3@sha256:ab", "", ["site.test:5000/hub/solar:3@sha256:ab", "1Gi"]),
+        ("b.test/solar:4", ",keepMirror=false,resources.limits.memory=2Gi", ["b.test/solar:4", "2Gi"]),
+        // A cluster without a mirror follows the chart to another registry.
+        ("c.test/team/solar:4", "", ["c.test/team/solar:4", "2Gi"]),
+    ] {
+        assert_says(
+            solar(&format!("agent-release --agent-image {image} --output-dir agent")),
+            true,
+            "/0/resources",
+        );
+        let line = format!(
+            "upgrade --install solar-agent agent/chart -n {namespace} --take-ownership --set target={namespace}/lab{values}"
+        );
+        assert_says(run(&cluster, test_bed::tool("helm").unwrap(), &line), true, "deployed");
+        let found = containers()[0].take();
+        assert_eq!([&found["image"], &found["resources"]["limits"]["memory"]], expected, "{image}");
+    }
+}
+
+#[test]
 fn a_new_agent_is_ready_after_its_first_report_and_shares_the_name_of_the_old_one_while_that_runs() {
     let Some((cluster, namespace)) = start("agent-handover") else { return };
     let (kubeconfig, path) = (write_kubeconfig(&cluster, "lab"), cluster.fleet("targetreports/lab"));

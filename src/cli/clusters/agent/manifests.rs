@@ -26,17 +26,33 @@ const READ_ONLY_FLAG: &str = "            - \"--read-only\"\n";
 /// The start of the chart's template.
 const LOOKUPS: &str = r#"{{- /*
 The chart does not mention what `connect` has set for one cluster, so Helm leaves that alone: the Secret with the token, the
-tolerations, the node selector and the roles of --agent-may-read. Only --read-only is in a list that Helm replaces.
+tolerations, the node selector and the roles of --agent-may-read. It must mention --read-only, the image and the resources, so it
+reads these from the cluster.
 */ -}}
 {{- $running := lookup "apps/v1" "Deployment" .Release.Namespace "solar-agent" }}
 {{- if and (not $running) (lookup "v1" "Namespace" "" .Release.Namespace) }}
 {{- fail (printf "The cluster has no agent in the namespace %s. Run `solar-controller connect`, or leave this Target out of the Release" .Release.Namespace) }}
 {{- end }}
 {{- $readOnly := .Values.readOnly }}
+{{- $image := .Values.image }}
+{{- $resources := dict }}
+{{- $lastImage := dig "metadata" "annotations" "solar.opendefense.cloud/chart-image" "" $running }}
 {{- range dig "spec" "template" "spec" "containers" list $running }}
 {{- $readOnly = or $readOnly (has "--read-only" (.args | default list)) }}
+{{- if eq .name "agent" }}
+{{- $resources = .resources }}
+{{- /* An image from a place that this chart has not named is from a mirror, so only its tag and its digest change. */}}
+{{- if and $.Values.keepMirror (not (has (dir .image) (list "." (dir $image) (dir $lastImage)))) }}
+{{- $image = print (regexReplaceAll "[:@][^/]*$" .image "") (regexFind "[:@][^/]*$" $image) }}
+{{- end }}
+{{- end }}
 {{- end }}
 "#;
+/// Lets the next upgrade tell the chart's own registry from a cluster's mirror.
+const CHART_IMAGE: &str =
+    "\n  annotations:\n    solar.opendefense.cloud/chart-image: {{ .Values.image | quote }}";
+/// The resources of a new agent.
+const RESOURCES: &str = "{requests: {cpu: 10m, memory: 24Mi}, limits: {memory: 128Mi}}";
 /// The field `imagePullSecrets` of the chart's template, which is printed even if the list is empty. If the field left the chart,
 /// Helm would delete the whole list, including the entry that `connect` has added.
 const PULL_SECRETS: &str = "      imagePullSecrets: {{ .Values.imagePullSecrets | default list | toJson }}\n";
@@ -47,6 +63,8 @@ struct Parts<'a> {
     namespace: &'a str,
     /// This and the following fields are YAML.
     image: &'a str,
+    resources: &'a str,
+    more_metadata: &'a str,
     pull_policy: &'a str,
     patch_rules: &'a str,
     more_flags: &'a str,
@@ -72,6 +90,8 @@ pub(in crate::cli) fn agent_manifests(target: &ObjectName, agent: &Agent<'_>) ->
         target: &target.to_string(),
         namespace: agent.namespace,
         image: &quoted(image),
+        resources: RESOURCES,
+        more_metadata: "",
         pull_policy,
         patch_rules,
         more_flags,
@@ -86,7 +106,14 @@ pub(super) fn chart_template() -> String {
     let objects = objects(&Parts {
         target: "{{ .Values.target }}",
         namespace: "{{ .Release.Namespace }}",
-        image: "{{ .Values.image | quote }}",
+        image: "{{ $image | quote }}",
+        resources: &[
+            "{{ with .Values.resources | default $resources }}{{ toJson . }}{{ else }}",
+            RESOURCES,
+            "{{ end }}",
+        ]
+        .concat(),
+        more_metadata: CHART_IMAGE,
         pull_policy: "IfNotPresent",
         patch_rules: &when("not $readOnly", PATCH_RULES),
         more_flags: &when("$readOnly", READ_ONLY_FLAG),
@@ -174,7 +201,7 @@ rules:
 }
 
 fn deployment(parts: &Parts<'_>, metadata: &str) -> String {
-    let Parts { image, pull_policy, more_flags, pod_fields, .. } = parts;
+    let Parts { image, resources, more_metadata, pull_policy, more_flags, pod_fields, .. } = parts;
     let flags = [
         "agent".to_owned(),
         parts.target.to_owned(),
@@ -187,7 +214,7 @@ fn deployment(parts: &Parts<'_>, metadata: &str) -> String {
         "---
 apiVersion: apps/v1
 kind: Deployment
-{metadata}
+{metadata}{more_metadata}
 spec:
   replicas: 1
   # The old agent goes on reporting until the new one has reported, and has kept running.
@@ -224,12 +251,7 @@ spec:
               path: /readyz
               port: 8081
             periodSeconds: 5
-          resources:
-            requests:
-              cpu: 10m
-              memory: 24Mi
-            limits:
-              memory: 128Mi
+          resources: {resources}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -82,6 +82,10 @@ fn write(file: &Path, text: &str) -> Result<(), String> {
 fn values(image: &str) -> String {
     format!(
         "image: {}
+# A cluster whose agent comes from another registry stays with that, and only gets the tag and the digest of `image`.
+keepMirror: true
+# Replaces the requests and limits of the agent. Without it, each cluster keeps its own.
+resources: {{}}
 # NAMESPACE/NAME of the cluster's Target.
 target: \"\"
 # Pull Secrets for the image, such as [{{name: charts-pull}}]. Those from `connect` stay.
@@ -118,6 +122,10 @@ metadata:
     keep: ["*"]
     # Adopts the objects from `connect`.
     takeOwnership: true
+    # A memory limit that is raised on one cluster stays.
+    driftDetection:
+      ignore:
+        - {{paths: [/spec/template/spec/containers/0/resources], target: {{kind: Deployment}}}}
   rollout:
     undoAfter: 5m
     stages:
