@@ -1,6 +1,8 @@
 //! Which checkouts may follow the recorded commit.
 
-use super::team::Team;
+use test_support::repository::config_map;
+
+use super::team::{TARGET, Team, manifest};
 
 /// Returns a team that has applied two commits. The second changes `web`, and adds `db`.
 fn after_two_commits(case: &str) -> Option<Team> {
@@ -69,6 +71,69 @@ fn files_outside_a_commit_need_a_flag_only_once_the_set_has_a_commit() {
     without_git("").is_refused(&["no git checkout", "--allow-dirty"]);
     without_git("--allow-dirty").writes(&["web"]);
     team.apply("").is_refused(&["--allow-dirty"]);
+}
+
+#[test]
+fn only_a_file_that_the_build_depends_on_is_uncommitted() {
+    let Some(team) = Team::new("unread") else { return };
+    let (repository, flags) = (&team.repository, team.push_flags());
+    for (path, text) in [
+        ("lib/values.yaml", "a: 1\n".to_owned()),
+        ("lib/other.yaml", "a: 2\n".to_owned()),
+        ("lib/README.md", String::new()),
+    ] {
+        repository.write(&format!("../{path}"), text);
+    }
+    for line in ["init", "add .", "commit --message=Begin"] {
+        repository.git(&["-C", "../lib"].into_iter().chain(line.split(' ')).collect::<Vec<_>>());
+    }
+    repository.git(&["submodule", "add", repository.outside.path().join("lib").to_str().unwrap()]);
+    for path in ["plain/a.yaml", "plain/b.yaml", "built/listed.yaml", "built/unlisted.yaml", "shared/a.yaml"]
+    {
+        repository.write(path, config_map(&path.replace('/', "-"), ""));
+    }
+    for path in ["fleet/README.md", "plain/README.md", "tools/setup.sh"] {
+        repository.write(path, "Text\n");
+    }
+    repository.write("built/kustomization.yaml", "resources: [listed.yaml]\r\n");
+    repository.write("chart/Chart.yaml", "{apiVersion: v2, name: chart, version: 1.0.0}");
+    repository.link("chart/templates/a.yaml", "../../shared/a.yaml");
+    repository.link("values.yaml", "lib/values.yaml");
+    for name in ["plain", "built"] {
+        team.write("Release", name, &format!("chart: {{url: 'file://../{name}'}}"));
+    }
+    team.write("Release", "chart", "chart: {url: 'file://../chart'}, valuesFiles: [../values.yaml]");
+    repository.commit("Begin");
+    repository.write(".gitattributes", "kustomization.yaml text eol=crlf\n");
+    repository.git(&["add", ".gitattributes"]);
+    repository.git(&["commit", "--message=Normalize"]);
+    team.apply(&flags).gives(0, &["Applied commit"]);
+
+    let unread =
+        "for it in */README.md tools/setup.sh built/unlisted.yaml lib/other.yaml; do echo >>$it; done
+                  rm fleet/README.md; chmod +x plain/a.yaml; touch built/kustomization.yaml built/new.txt";
+    repository.output("sh", &["-ec", unread]);
+    team.apply(&flags).gives(0, &["Applied commit"]);
+    for (edit, file) in [
+        ("echo >>", "built/listed.yaml"),
+        ("echo >>", "shared/a.yaml"),
+        ("echo >>", "lib/values.yaml"),
+        ("echo >", "chart/notes.txt"),
+        ("rm", "plain/b.yaml"),
+        ("rm", "fleet/plain.yaml"),
+        ("rm", "chart/templates/a.yaml"),
+        ("ln -sf shared/a.yaml", "values.yaml"),
+    ] {
+        repository
+            .output("sh", &["-ec", &format!("[ ! -e {file} ] || cp -P {file} ../saved; {edit} {file}")]);
+        team.apply(&flags).is_refused(&[&format!("but {file} has uncommitted changes")]);
+        repository
+            .output("sh", &["-c", &format!("rm -f {file}; mv ../saved {file}; mkdir -p chart/templates")]);
+    }
+    // Any tracked file may have gone into a generated one.
+    repository.write(".git/info/exclude", "made.yaml");
+    repository.write("made.yaml", manifest("Target", "edge", TARGET));
+    team.run("apply -f made.yaml").is_refused(&["has uncommitted changes"]);
 }
 
 #[test]

@@ -7,6 +7,7 @@ mod following;
 mod input;
 mod pruning;
 mod relay;
+mod remotes;
 mod rights;
 mod stops;
 mod team;

@@ -1,6 +1,6 @@
 //! What `--prune` deletes, and when it must not.
 
-use super::team::{APPLY, ERROR, TARGET, Team};
+use super::team::{APPLY, ERROR, TARGET, Team, manifest};
 
 #[test]
 fn only_members_are_pruned_and_a_revert_creates_them_again() {
@@ -109,4 +109,61 @@ fn an_overlooked_object_and_a_renamed_paused_release_are_not_pruned() {
         std::fs::remove_file(fleet.join(file)).unwrap();
     }
     team.run(line).writes(&["web"]);
+}
+
+#[test]
+fn a_moved_manifest_goes_to_its_new_set_in_either_order_and_a_namesake_does_not_keep_it() {
+    for team in Team::on_both("moved") {
+        let admin = team.cluster.path("kubeconfig");
+        let green = format!("apply -f green --prune --name green --kubeconfig {}", admin.display());
+        for name in ["api", "db", "old", "web"] {
+            team.release(name, "");
+        }
+        team.repository.write("namesake/db.yaml", manifest("Release", "db", ""));
+        team.repository.write("green/.keep", "");
+        team.merge().gives(0, &["4 created"]);
+        let uid = team.get("Release", "web")["metadata"]["uid"].take();
+
+        team.repository.git(&["mv", "fleet/web.yaml", "green/"]);
+        team.repository.git(&["mv", "fleet/old.yaml", "old.yaml.off"]);
+        team.remove("db");
+        team.repository.commit("Hand over");
+        team.run(&green).gives(ERROR, &["belongs to set"]);
+        // The old team may only check out its own folder.
+        team.repository.git(&["sparse-checkout", "set", "fleet"]);
+        team.apply("--dry-run").gives(0, &["green/web.yaml still has"]).writes_nothing();
+        team.apply("").gives(0, &["green/web.yaml still has", "db pruned", "1 pruned"]);
+        team.repository.git(&["sparse-checkout", "disable"]);
+        team.merge().writes(&[]).gives(0, &["web has left", "old has left"]);
+        team.run(&green).gives(0, &["web adopted"]);
+        assert_eq!(team.get("Release", "web")["metadata"]["uid"], uid);
+
+        team.repository.git(&["rm", "old.yaml.off"]);
+        team.merge().writes(&["old"]).omits("warning");
+        assert_eq!(team.releases(), ["api", "web"]);
+    }
+}
+
+#[test]
+fn a_mark_of_another_tool_keeps_an_object_until_it_is_removed() {
+    let Some(team) = Team::new("marked") else { return };
+    team.write("Target", "edge", TARGET);
+    team.release("web", "");
+    team.merge().gives(0, &[]);
+    let mark = |value: &str| {
+        team.patch("web", &format!("metadata: {{labels: {{kustomize.toolkit.fluxcd.io/prune: {value}}}}}"))
+    };
+    mark("disabled");
+    team.remove("web");
+    team.merge().gives(0, &["not pruned", "fluxcd.io/prune"]);
+    assert_eq!(team.releases(), ["web"]);
+
+    team.release("web", "");
+    team.merge().gives(0, &["2 unchanged"]);
+    let other = format!("--name other --kubeconfig {}", team.cluster.path("kubeconfig").display());
+    team.apply(&other).gives(ERROR, &["web: it belongs to set"]);
+    team.remove("web");
+    team.merge().gives(0, &["not pruned"]);
+    mark("null");
+    team.apply("").gives(0, &["web pruned"]);
 }

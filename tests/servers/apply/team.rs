@@ -145,6 +145,8 @@ impl Team {
     pub fn join(cluster: Rc<TestCluster>, namespace: &str) -> Option<Self> {
         let (repository, namespace) = (Repository::new()?, cluster.namespace(namespace));
         repository.git(&["remote", "add", "origin", "https://git.test/team/fleet.git"]);
+        // `apply` asks the remote, and this one is only a name.
+        repository.write("../.gitconfig", "[protocol]\nallow = never\n[protocol \"file\"]\nallow = always\n");
         repository.write("fleet/.keep", "");
         cluster.ensure("/api/v1/namespaces", &json!({ "metadata": { "name": namespace } }));
         let relays = ACCOUNTS.map(|account| {

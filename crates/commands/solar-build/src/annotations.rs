@@ -181,6 +181,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_mark_against_pruning_needs_its_value() {
+        for (field, key, value, is_mark) in [
+            ("labels", "kustomize.toolkit.fluxcd.io/prune", "disabled", true),
+            ("annotations", "kustomize.toolkit.fluxcd.io/prune", "enabled", false),
+            ("annotations", "argocd.argoproj.io/sync-options", "Replace=true, Prune=false", true),
+            ("annotations", "argocd.argoproj.io/sync-options", "PruneLast=true", false),
+            ("annotations", POLICY, "Keep", true),
+            ("annotations", POLICY, "", false),
+            ("annotations", "cli-utils.sigs.k8s.io/on-remove", "keep", true),
+            ("annotations", "kapp.k14s.io/delete-strategy", "orphan", true),
+        ] {
+            let object = json!({ "metadata": { field: { key: value } } });
+            assert_eq!(mark_against_pruning(&object), is_mark.then_some(key), "{object}");
+        }
+    }
+
+    #[test]
     fn each_annotation_is_translated_harmless_or_named() {
         for (prefix, name, value, is_kept, warning) in [
             (FLUX, "prune", "Disabled", true, ""),

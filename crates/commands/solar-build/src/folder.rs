@@ -8,6 +8,8 @@ use solar_api::HealthCheck;
 use solar_render::folder::{self as chart, Content, Files, Resources};
 
 use crate::context::Context;
+use crate::parallel::lock;
+use crate::reads::Search;
 use crate::root::is_hidden;
 use crate::variables::{Syntax, Variables};
 use crate::{Package, annotations, helm, ignore, kustomize, objects, parallel, patches, sops};
@@ -260,7 +262,9 @@ fn matching(
     let (parent, [start, end], inner) = split_pattern(pattern)
         .ok_or("it must be a path with one *, such as overlays/*, or a map from names to folders")?;
     let mut variants = BTreeMap::new();
-    for child in context.root.children(&context.root.folder(folder, parent)?)? {
+    let parent = context.root.folder(folder, parent)?;
+    lock(&context.root.reads).add_folder(&parent, Search::AllManifests);
+    for child in context.root.children(&parent)? {
         let Some(name) = child.file_name().filter(|it| !is_hidden(it)).and_then(|it| it.to_str()) else {
             continue;
         };

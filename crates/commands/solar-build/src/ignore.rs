@@ -35,6 +35,11 @@ impl List {
     }
 }
 
+/// Returns whether `path` has the name of an ignore file.
+pub(crate) fn is_list(path: &Path) -> bool {
+    List::ALL.iter().any(|it| path.ends_with(it.name()))
+}
+
 /// Reads `spec.chart.ignoreFiles`.
 pub(crate) fn lists(field: &Value) -> Result<Lists, String> {
     let named = |name: &Value| List::ALL.into_iter().find(|it| name == it.name());

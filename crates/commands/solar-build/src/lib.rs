@@ -21,6 +21,7 @@ pub mod output;
 pub mod parallel;
 mod patches;
 mod programs;
+mod reads;
 mod release;
 mod root;
 mod selection;
@@ -52,9 +53,10 @@ pub use self::helm::{Access, PlainHttp};
 pub use self::kustomize::without_quotes;
 use self::parallel::lock;
 use self::programs::Programs;
+pub use self::reads::Reads;
 use self::release::{Origin, Request};
 use self::root::Root;
-pub use self::sources::{Sources, overlooked};
+pub use self::sources::{Sources, is_manifest, overlooked};
 
 /// The prefix of the charts' addresses until [`Object::set_prefix`] replaces it.
 pub const NO_PREFIX: &str = "oci://registry.invalid";
@@ -90,8 +92,8 @@ pub struct BuildResult {
     pub unfrozen: Vec<String>,
     /// The root, if it could be opened.
     pub root: Option<PathBuf>,
-    /// The manifests, defaults, values files and folders that were read, without links.
-    pub read: BTreeSet<PathBuf>,
+    /// The paths on which the objects depend.
+    pub read: Reads,
 }
 
 /// Builds the folders and merges the values files that the Releases in `sources` name. Writes only temporary files.
@@ -108,7 +110,7 @@ pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) 
         warnings: Vec::new(),
         unfrozen: Vec::new(),
         root: None,
-        read: BTreeSet::new(),
+        read: Reads::default(),
     };
     let programs = match Programs::new(options.timeout, options.cancel.clone()) {
         Ok(programs) => programs,
@@ -130,11 +132,9 @@ pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) 
     let top = options.commit.map(Commit::top).or(checkout.as_ref().map(|it| &*it.top));
     let mut finder = Finder::new(&context.root, top);
     let objects = build_all(&context, &mut finder, sources, options, checkout.as_ref());
-    let defaults::Outcome { used, unfrozen, .. } = finder.outcome;
+    let unfrozen = finder.outcome.unfrozen;
     let warnings = lock(&context.warnings).iter().cloned().collect();
-    let mut read = &*lock(&context.used) | &*lock(&context.values_files);
-    read.extend(sources.files.iter().filter_map(|it| it.path.canonicalize().ok()));
-    read.extend(used);
+    let read = std::mem::take(&mut *lock(&context.root.reads));
     BuildResult { objects, warnings, unfrozen, root: Some(context.root.path().to_owned()), read }
 }
 
@@ -172,6 +172,7 @@ fn build_all(
 ) -> Result<Vec<Object>, Vec<String>> {
     let mut errors = Vec::new();
     let mut files = selection::candidates(context, sources, options.output, &mut errors);
+    selection::note_reads(context, sources, &files);
     finder.take_from(&mut files);
     let mut read = |origin: &Origin, object: Value| {
         finder.merge(origin, object).map(|it| Request::read(context, origin, it, options.namespace))

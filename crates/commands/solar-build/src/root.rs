@@ -2,7 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
+use std::sync::Mutex;
 use std::{fs, io};
+
+use crate::parallel::lock;
+use crate::reads::{Reads, Search};
+use crate::sources::is_manifest;
 
 /// The most files and folders in the folder of one chart.
 const MAX_ENTRIES: usize = 20_000;
@@ -12,6 +17,8 @@ pub(crate) struct Root {
     ignored: BTreeSet<PathBuf>,
     /// What the commit has, and the checkout lacks.
     absent: BTreeSet<PathBuf>,
+    /// What was resolved and listed so far.
+    pub reads: Mutex<Reads>,
 }
 
 /// A file in a folder.
@@ -41,7 +48,7 @@ pub(crate) fn join(base: &Path, relative: &Path) -> PathBuf {
 impl Root {
     /// `path` has no links.
     pub fn new(path: PathBuf, ignored: BTreeSet<PathBuf>, absent: BTreeSet<PathBuf>) -> Self {
-        Self { path, ignored, absent }
+        Self { path, ignored, absent, reads: Mutex::default() }
     }
 
     /// Fails if the checkout lacks a part of `folder`, whose objects would be taken for deleted.
@@ -71,11 +78,17 @@ impl Root {
         path.ancestors().any(|it| self.ignored.contains(it) || it.ends_with(".git"))
     }
 
-    /// Returns the path without links of what `relative` names in the folder `base`.
+    /// Returns the path without links of what `relative` names in the folder `base`. It then counts as read.
     pub fn resolve(&self, base: &Path, relative: impl AsRef<Path>) -> Result<PathBuf, String> {
         let path = join(base, relative.as_ref());
-        let real = self.within(&path)?;
-        if self.is_ignored(&path) || self.is_ignored(&real) {
+        let real = self.permitted(&path)?;
+        lock(&self.reads).add(&path);
+        Ok(real)
+    }
+
+    fn permitted(&self, path: &Path) -> Result<PathBuf, String> {
+        let real = self.within(path)?;
+        if self.is_ignored(path) || self.is_ignored(&real) {
             return Err(format!(
                 "git ignores {}, so another checkout would lack it: commit it",
                 self.show(&real)
@@ -121,7 +134,8 @@ impl Root {
         Ok(paths)
     }
 
-    /// Returns the files in `folder` and its subfolders, or all errors. Links are followed.
+    /// Returns the files in `folder` and its subfolders, or all errors. Links are followed. Without hidden files, only the
+    /// manifests count as read.
     pub fn files(&self, folder: &Path, with_hidden: bool) -> Result<Vec<Entry>, Vec<String>> {
         let (mut files, mut errors, mut count) = (Vec::new(), Vec::new(), 0);
         // Each folder with its name, and with the folders on the way to it.
@@ -136,15 +150,18 @@ impl Root {
                 )]);
             }
             trail.push(current.clone());
+            let search = if with_hidden { Search::AllFiles } else { Search::AllManifests };
+            lock(&self.reads).add_folder(&current, search);
             for child in
                 children.iter().filter_map(|it| it.file_name()).filter(|it| with_hidden || !is_hidden(it))
             {
-                match self.resolve(&current, child) {
+                let path = current.join(child);
+                if with_hidden || is_manifest(&path) || path.is_dir() {
+                    lock(&self.reads).add(&path);
+                }
+                match self.permitted(&path) {
                     Ok(real) if trail.contains(&real) => {
-                        errors.push(format!(
-                            "{} is a link to a folder that contains it",
-                            self.show(&current.join(child))
-                        ));
+                        errors.push(format!("{} is a link to a folder that contains it", self.show(&path)));
                     }
                     Ok(real) if real.is_dir() => waiting.push((prefix.join(child), real, trail.clone())),
                     Ok(real) => files.push(Entry { name: prefix.join(child), real }),

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use crate::context::Context;
 use crate::fleet::Fleet;
 use crate::parallel::lock;
+use crate::reads::Search;
 use crate::release::{Origin, Request};
 use crate::root::is_hidden;
 use crate::sources::{Source, Sources};
@@ -64,6 +65,20 @@ pub(crate) fn candidates<'a>(
         }
     }
     found
+}
+
+/// Notes the folders of `sources`, and the `files` that were found in them, as read.
+pub(crate) fn note_reads(context: &Context<'_>, sources: &Sources, files: &[Candidate<'_>]) {
+    let mut reads = lock(&context.root.reads);
+    for folder in &sources.folders {
+        let search =
+            if sources.whole_folders().is_empty() { Search::Manifests } else { Search::AllManifests };
+        folder.canonicalize().iter().for_each(|it| reads.add_folder(it, search));
+    }
+    for file in files {
+        reads.add(&std::path::absolute(&file.source.path).unwrap_or_default());
+        reads.has_generated |= !file.real.is_file() || context.root.is_ignored(&file.real);
+    }
 }
 
 fn candidate<'a>(

@@ -17,8 +17,10 @@ pub(crate) const MISSPELT: &str = "is left out: write its extension in lower cas
 pub struct Sources {
     pub(crate) files: Vec<Source>,
     start: PathBuf,
-    /// The folders that are read with their subfolders.
-    whole_folders: Vec<PathBuf>,
+    /// The folders among the paths.
+    pub(crate) folders: Vec<PathBuf>,
+    /// Whether they are read with their subfolders.
+    is_recursive: bool,
     /// The links to folders within those. They are not followed, because they may form a loop.
     pub(crate) linked_folders: Vec<PathBuf>,
     /// The files such as `web.YAML`, which kubectl does not read either.
@@ -84,18 +86,20 @@ impl Sources {
         }
         misspelt.retain(|it| !paths.contains(it));
         let start = paths.iter().find(|path| path.is_dir() || path.is_file()).cloned();
-        let whole_folders = paths.iter().filter(|path| is_recursive && path.is_dir()).cloned().collect();
+        let folders = paths.iter().filter(|path| path.is_dir()).cloned().collect();
         Ok(Self {
             files,
             start: start.unwrap_or_else(|| ".".into()),
-            whole_folders,
+            folders,
+            is_recursive,
             linked_folders,
             misspelt,
         })
     }
 
+    /// Returns the folders that are read with their subfolders.
     pub(crate) fn whole_folders(&self) -> &[PathBuf] {
-        &self.whole_folders
+        if self.is_recursive { &self.folders } else { &[] }
     }
 
     /// Returns the path from which the checkout is looked for.
@@ -154,7 +158,7 @@ pub fn overlooked(folder: &Path, is_recursive: bool) -> Vec<Object> {
 }
 
 /// Returns whether kubectl would read this file in a folder.
-pub(crate) fn is_manifest(path: &Path) -> bool {
+pub fn is_manifest(path: &Path) -> bool {
     path.extension().is_some_and(|it| ["yaml", "yml", "json"].iter().any(|known| it == *known))
 }
 

@@ -141,6 +141,9 @@ pub struct Guard {
     pub paths: BTreeSet<String>,
     /// The last commit without uncommitted changes.
     pub commit: Option<String>,
+    /// The branch of that commit, or all that had it if the checkout named none.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub branches: BTreeSet<String>,
 }
 
 /// How far a run has come.
@@ -182,6 +185,9 @@ pub struct Run {
     pub commit: Option<String>,
     /// Whether its files differed from that commit.
     pub is_dirty: bool,
+    /// One of those files, from the top of the checkout.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uncommitted: Option<String>,
     /// Whether it had `--prune`.
     pub prunes: bool,
     /// [`Guard::commit`] before this run. The run brings the commits after that one.

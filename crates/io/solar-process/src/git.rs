@@ -43,6 +43,12 @@ impl Git {
         command
             .env("GIT_TERMINAL_PROMPT", "0")
             .envs(self.index.iter().map(|index| ("GIT_INDEX_FILE", index)));
+        // ssh and Git Credential Manager have prompts of their own. A CI system may answer them with its own program.
+        for (name, value) in
+            [("SSH_ASKPASS", "false"), ("SSH_ASKPASS_REQUIRE", "force"), ("GCM_INTERACTIVE", "never")]
+        {
+            command.envs(std::env::var_os(name).is_none().then_some((name, value)));
+        }
         crate::run(&mut command, self.limits, self.cancel.cancelled()).await
     }
 

@@ -116,8 +116,6 @@ fn misnamed_in(folder: &Path, is_in_checkout: bool) -> Vec<PathBuf> {
 struct Found {
     /// Its path from the root.
     name: String,
-    /// Its path without links.
-    real: PathBuf,
     defaults: Defaults,
 }
 
@@ -126,8 +124,6 @@ struct Found {
 pub(crate) struct Outcome {
     /// Their faults, each with its file.
     pub errors: BTreeSet<String>,
-    /// The files that were merged into a Release, without links.
-    pub used: BTreeSet<PathBuf>,
     /// A sentence for each Release that a freeze above it does not stop.
     pub unfrozen: Vec<String>,
 }
@@ -183,7 +179,6 @@ impl<'a> Finder<'a> {
             && (metadata["annotations"].is_object() || metadata["annotations"].is_null());
         if let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut).filter(|_| !is_merged) {
             nearest.defaults.merge_into(spec);
-            self.outcome.used.insert(nearest.real.clone());
             if can_be_marked {
                 object["metadata"]["annotations"][ANNOTATION] = nearest.name.as_str().into();
             }
@@ -232,7 +227,8 @@ fn load(root: &Root, folder: &Path) -> Result<Option<Found>, String> {
     root.check_whole(&path)?;
     let name = root.show(&path);
     let Some(defaults) = read(&path).map_err(|why| format!("{name}: {why}"))? else { return Ok(None) };
-    Ok(Some(Found { name, real: root.resolve(folder, FILE)?, defaults }))
+    root.resolve(folder, FILE)?;
+    Ok(Some(Found { name, defaults }))
 }
 
 #[cfg(test)]

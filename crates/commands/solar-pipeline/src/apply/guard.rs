@@ -11,6 +11,10 @@ pub(super) enum Relation {
     Contains,
     /// It is an earlier one.
     Ancestor,
+    /// It is an earlier one, but its branch lacks the recorded commit.
+    Reset,
+    /// It is a later one, but its branch has lost it.
+    Dropped,
     /// Neither contains the other.
     Diverged,
     /// The clone has its whole history, but not that commit.
@@ -39,7 +43,8 @@ pub(super) fn decide(
     if let Some(recorded) = guard.commit.as_deref().map(short) {
         let is_clean = origin.clean_commit().is_some();
         if !is_clean && !flags.allow_dirty {
-            let why = origin.uncommitted.as_deref().unwrap_or("these files are in no git checkout");
+            let why = origin.uncommitted.as_ref().map(|file| format!("{file} has uncommitted changes"));
+            let why = why.as_deref().unwrap_or("these files are in no git checkout");
             refusals.push(format!(
                 "set {set} comes from commit {recorded}, but {why}: commit the files, or add --allow-dirty"
             ));
@@ -50,6 +55,14 @@ pub(super) fn decide(
             Some(Relation::Ancestor) => {
                 Some("which is later than this checkout: run `git pull`, or add --allow-other-history")
             }
+            Some(Relation::Reset) => Some(
+                "which the branch of this checkout lacks: if the branch was reset, add --allow-other-history once to take that commit \
+                 back. A `git revert` needs no flag",
+            ),
+            Some(Relation::Dropped) => Some(
+                "and HEAD is no longer on its branch, which was reset or rewritten: apply the branch's last commit, or add \
+                 --allow-other-history",
+            ),
             Some(Relation::Diverged) => Some(
                 "and neither that nor HEAD contains the other: merge it, or add --allow-other-history if the history was rewritten",
             ),
@@ -94,6 +107,8 @@ mod tests {
             (Some(Ancestor), "prune moved", "Superseded"),
             (Some(Ancestor), "+history", "Apply"),
             (Some(Ancestor), "dirty +dirty", "git pull"),
+            (Some(Relation::Reset), "prune", "if the branch was reset"),
+            (Some(Relation::Dropped), "prune", "no longer on its branch"),
             (Some(Diverged), "", "--allow-other-history"),
             (Some(Diverged), "+history", "Apply"),
             (Some(Unknown), "+dirty +source", "--allow-other-history"),

@@ -10,8 +10,10 @@ mod history;
 mod ledger;
 mod manifest;
 mod moves;
+mod order;
 mod origin;
 mod pruning;
+mod spare;
 mod step;
 mod survey;
 mod work;
@@ -36,7 +38,7 @@ use self::survey::Survey;
 use self::work::Work;
 use crate::fields;
 use crate::git::short;
-use crate::record::{Change, Guard, Place, Progress, Record, Run, Set};
+use crate::record::{Change, Place, Progress, Record, Run, Set};
 
 /// The most errors that are worth reading at once.
 pub const MAX_ERRORS: usize = 20;
@@ -166,7 +168,7 @@ impl Job<'_> {
     ) -> Result<Option<ApplySuccess>, Failure> {
         let mut ledger = self.unless_cancelled(Ledger::when_free(self)).await??;
         let before = ledger.record.clone();
-        let relation = self.origin.relation(before.commit()).await?;
+        let relation = self.unless_cancelled(Box::pin(order::relation(self, before.guard.as_ref()))).await??;
         match guard::decide(self.set, before.guard.as_ref(), self.origin, relation, self.flags) {
             GuardDecision::Apply => {}
             GuardDecision::Refused(refusals) => return Err(Failure::Refused(refusals)),
@@ -213,7 +215,11 @@ impl Job<'_> {
             Err(problem) if work.creates_home() => return Err(Failure::Stopped(ledger.failure(&problem))),
             Err(problem) => return Err(ledger.failure(&problem).into()),
         }
-        let done = ledger.hold(self.unless_cancelled(work.carry_out())).await.flatten().flatten();
+        let writes = Box::pin(async {
+            work.carry_out().await?;
+            spare::mark(self, &survey.spared).await
+        });
+        let done = ledger.hold(self.unless_cancelled(writes)).await.flatten().flatten();
         let last = if done.is_ok() { finished } else { Record { lock: None, ..ledger.record.clone() } };
         let unlocked = ledger.save(&last).await.map_err(|problem| ledger.failure(&problem));
         done.and(unlocked).map_err(Failure::Stopped)?;
@@ -240,7 +246,8 @@ impl Job<'_> {
         let mut discovery = Discovery::default();
         let manifests = manifest::all(self.client, &mut discovery, objects, &self.set.namespace).await;
         let mut manifests = manifests.map_err(Failure::Invalid)?;
-        let survey = Survey::read(self, &mut discovery, &manifests, record).await?;
+        let mut survey = Survey::read(self, &mut discovery, &manifests, record).await?;
+        Box::pin(spare::set_aside(self, &manifests, record, &mut survey)).await?;
         for Manifest { key, object, .. } in &mut manifests {
             if let Some(url) = survey.stored.get(key).and_then(|it| it["spec"]["chart"]["url"].as_str()) {
                 object.keep_address(url);
@@ -272,6 +279,7 @@ impl Job<'_> {
             time: self.now,
             commit: commit.clone(),
             is_dirty: uncommitted.is_some(),
+            uncommitted: uncommitted.clone(),
             prunes: self.flags.prune,
             base: base.clone(),
             reverts,
@@ -283,8 +291,13 @@ impl Job<'_> {
         let number = history::add(&mut record, run, &files, replaced);
         record.places.extend(manifests.iter().map(|it| Place::of(&it.key)));
         if self.flags.prune {
-            let commit = self.origin.clean_commit().map(str::to_owned).or(base);
-            record.guard = Some(Guard { repository: repository.clone(), paths: paths.clone(), commit });
+            let guard = record.guard.get_or_insert_default();
+            (guard.repository, guard.paths) = (repository.clone(), paths.clone());
+            if let Some((checkout, commit)) = checkout.as_ref().zip(self.origin.clean_commit())
+                && base.as_deref() != Some(commit)
+            {
+                (guard.commit, guard.branches) = (Some(commit.to_owned()), order::branches(checkout).await?);
+            }
         }
         history::trim(&mut record)?;
         Ok((locked(record), number))

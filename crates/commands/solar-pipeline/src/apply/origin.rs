@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use solar_build::Reads;
 use solar_core::rollout::source::DIRTY;
 
-use super::guard::Relation;
 use super::manifest::COMMIT;
 use crate::fields;
-use crate::git::{self, Checkout};
+use crate::git::{self, Checkout, Edit};
 use crate::record::Run;
 
 /// The checkout, the commit and the paths of a run.
@@ -23,7 +23,7 @@ pub struct Origin {
     pub subject: Option<String>,
     /// The address of the remote `origin`, without credentials.
     pub address: Option<String>,
-    /// How the files differ from that commit, as a sentence.
+    /// A file that the build depends on, and that differs from that commit.
     pub uncommitted: Option<String>,
     /// See [`Guard::repository`](crate::record::Guard::repository).
     pub repository: Option<String>,
@@ -36,12 +36,12 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// Describes the `files` of `-f`, whose checkout lies around `start`. `read` has the files and folders that the build has read.
+    /// Describes the `files` of `-f`, whose checkout lies around `start`. `read` comes from their build.
     pub async fn of(
         start: &Path,
         files: &[PathBuf],
         is_recursive: bool,
-        read: &BTreeSet<PathBuf>,
+        read: &Reads,
     ) -> Result<Self, String> {
         let checkout = Checkout::around(start);
         let top = checkout
@@ -59,13 +59,13 @@ impl Origin {
         let plain = Self { paths, files: files.to_vec(), is_recursive, ..Self::default() };
         let Some(checkout) = checkout else { return Ok(plain) };
 
-        // Jobs leave files such as plan.md in the checkout. Only those that the build has read count.
-        let untracked = checkout.untracked().await?;
-        let untracked = untracked.iter().find(|file| file.ancestors().any(|it| read.contains(it)));
-        let uncommitted = match untracked.or_else(|| read.iter().find(|it| !it.starts_with(&top))) {
-            Some(file) => Some(format!("{} is uncommitted", shown(file))),
-            None => checkout.has_edits().await?.then(|| "the checkout has uncommitted changes".to_owned()),
+        // Jobs leave files such as plan.md in the checkout, and other code shares the repository.
+        let counts = |Edit { path, committed }: &Edit| {
+            read.depend_on(path, path.symlink_metadata().is_err())
+                || read.has_generated && committed.is_some()
         };
+        let outside = read.files.iter().find(|it| !it.starts_with(&top));
+        let uncommitted = checkout.find_edit(&counts).await?.as_ref().or(outside).map(|it| shown(it));
         let (commit, address) = (checkout.resolve("HEAD").await?, checkout.address().await?);
         let subject = match &commit {
             Some(commit) => Some(checkout.subject(commit).await?),
@@ -104,19 +104,5 @@ impl Origin {
             }
         }
         Ok(runs.len())
-    }
-
-    /// Compares HEAD with the `recorded` commit, if both exist.
-    pub(super) async fn relation(&self, recorded: Option<&str>) -> Result<Option<Relation>, String> {
-        let (Some(checkout), Some(head), Some(recorded)) = (&self.checkout, &self.commit, recorded) else {
-            return Ok(None);
-        };
-        Ok(Some(match checkout.contains(head, recorded).await? {
-            Some(true) => Relation::Contains,
-            Some(false) if checkout.contains(recorded, head).await? == Some(true) => Relation::Ancestor,
-            _ if checkout.is_shallow().await? => Relation::Shallow,
-            Some(false) => Relation::Diverged,
-            None => Relation::Unknown,
-        }))
     }
 }

@@ -9,7 +9,8 @@ use crate::orders;
 
 /// Returns an error for each member whose file was only overlooked, or whose new name would end a pause or a withdrawal.
 pub(super) fn mistakes(job: &Job<'_>, manifests: &[Manifest], survey: &Survey) -> Vec<String> {
-    let folders = job.origin.files.iter().filter(|_| !survey.leftovers.is_empty());
+    let lacking = || survey.leftovers.iter().chain(&survey.spared);
+    let folders = job.origin.files.iter().filter(|_| lacking().next().is_some());
     let overlooked: Vec<_> =
         folders.flat_map(|it| solar_build::overlooked(it, job.origin.is_recursive)).collect();
     let releases: Vec<_> = manifests
@@ -17,7 +18,7 @@ pub(super) fn mistakes(job: &Job<'_>, manifests: &[Manifest], survey: &Survey) -
         .filter(|it| it.key.own_kind() == Some("Release") && !survey.stored.contains_key(&it.key))
         .collect();
     let mut errors = Vec::new();
-    for Leftover { key, object, .. } in &survey.leftovers {
+    for Leftover { key, object, .. } in lacking() {
         let is_it = |it: &Value| {
             let namespace = it["metadata"]["namespace"].as_str().unwrap_or(&job.set.namespace);
             it["kind"] == *key.kind

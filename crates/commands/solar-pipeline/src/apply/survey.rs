@@ -32,6 +32,8 @@ pub(super) struct Survey {
     pub stored: BTreeMap<Key, Value>,
     /// What `--prune` deletes, in that order.
     pub leftovers: Vec<Leftover>,
+    /// The members that the files lack, but that must stay.
+    pub spared: Vec<Leftover>,
     /// Where the set has members after a run with `--prune`.
     pub places: BTreeSet<Place>,
 }

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use solar_core::naming::object::ObjectName;
 
 use super::Which;
+use super::checkout::{fetch_later, has_edits_of, is_reset_to};
 use super::report::WaitState;
 use crate::effect::{Effect, Leaves};
 use crate::git::short;
@@ -53,7 +54,10 @@ pub(super) struct Subject {
 #[derive(Debug, Default)]
 struct Ancestry {
     commit: Option<String>,
+    /// Whether the checkout has the uncommitted changes of the commit's last run.
     has_edits: bool,
+    /// Whether the branch was reset to it, while the set has a later commit.
+    is_reset: bool,
     /// The commits in the record that contain it.
     within: BTreeSet<String>,
 }
@@ -84,12 +88,20 @@ impl Ancestry {
                     && it.progress == Progress::Finished
             };
             let (needs_others, mut within) = (!record.runs.iter().any(is_finished), BTreeSet::new());
+            if needs_others {
+                fetch_later(checkout, record).await?;
+            }
             for other in recorded.into_iter().filter(|_| needs_others) {
                 within
                     .extend((checkout.contains(other, &commit).await? == Some(true)).then(|| other.clone()));
             }
-            let has_edits = checkout.has_edits().await?;
-            return Ok(Self { commit: Some(commit), has_edits, within });
+            let last = record.runs.iter().rfind(|it| it.commit.as_ref() == Some(&commit));
+            let has_edits = match last.filter(|it| it.is_dirty) {
+                Some(run) => has_edits_of(checkout, run).await?,
+                None => false,
+            };
+            let is_reset = is_reset_to(checkout, record, &commit).await?;
+            return Ok(Self { commit: Some(commit), has_edits, is_reset, within });
         }
         let mut found = recorded.into_iter().filter(|it| revision.len() >= 4 && it.starts_with(revision));
         match (found.next(), found.next()) {
@@ -220,6 +232,10 @@ impl Subject {
         let commit = git.commit.clone().filter(|_| !first.is_dirty);
         let verdict = match commit.as_ref().and_then(|it| reverter(record, it, &mut own)) {
             Some(run) => WaitState::Failed(format!("It is reverted by {}", title(run))),
+            None if git.is_reset => WaitState::Failed(format!(
+                "Its branch ends with it, but the set has commit {}: after a reset, run `apply` with --allow-other-history",
+                short(record.commit().unwrap_or_default())
+            )),
             None => own
                 .last()
                 .filter(|it| it.progress == Progress::Begun)
@@ -313,7 +329,7 @@ mod tests {
             ("b 1>", 'b', "Done Gone"),
         ] {
             let within = (commit..='z').map(String::from).collect();
-            let git = Ancestry { commit: Some(commit.into()), has_edits: false, within };
+            let git = Ancestry { commit: Some(commit.into()), within, ..Ancestry::default() };
             let found = Subject::of(&record(runs), &Which::Last, &git).map_or_else(String::from, |it| {
                 let web = it.objects.into_values().next().unwrap_or_default();
                 format!("{:?} {:?}", it.verdict.and(web.verdict), web.expected)

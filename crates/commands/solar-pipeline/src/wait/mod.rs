@@ -2,7 +2,7 @@
 //!
 //! | file | decides |
 //! | --- | --- |
-//! | `history` | the runs of a commit, and what later runs have done to its changes |
+//! | `history`, `checkout` | the runs of a commit, and what later runs have done to its changes |
 //! | `objects` | whether the changed objects are stored and processed |
 //! | `interest` | which workloads the changes affect |
 //! | `marks` | how far each of them has come on one Target |
@@ -13,6 +13,7 @@
 //! | `report` | the output |
 
 mod board;
+mod checkout;
 mod hidden;
 mod history;
 mod interest;

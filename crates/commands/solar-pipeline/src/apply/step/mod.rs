@@ -102,7 +102,7 @@ pub(super) fn decide(
         let (namespace, name) = other.split_once('/').unwrap_or_default();
         return Err(format!(
             "it belongs to set {other}. To apply that set, pass `-n {namespace} --name {name}`. To move it to set {set}, \
-             repeat this after that set was applied with --prune and without it, or add --take-over"
+             first run the job of that set for a commit that has moved the file, or add --take-over"
         ));
     }
     let stored = Stored::new(key, object, old.as_ref());

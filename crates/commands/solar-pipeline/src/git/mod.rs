@@ -1,16 +1,37 @@
-//! Asks git about the commits of a checkout. It never fetches or writes.
+//! Asks git about a checkout. It may fetch commits, but changes no branch and no file.
 
-use std::ffi::OsStr;
-use std::os::unix::ffi::OsStrExt as _;
+mod branches;
+mod files;
+mod reverts;
+
 use std::path::{Path, PathBuf};
 
 use solar_core::rollout::source::MAX_SUBJECT;
 use solar_process::git::{self, Git};
 use solar_process::{Failure, without_credentials};
 
+pub(crate) use self::branches::Branches;
+pub(crate) use self::files::{Edit, Tree};
+
 /// Returns the first digits of a commit, for messages.
 pub fn short(commit: &str) -> &str {
     commit.get(..8).unwrap_or(commit)
+}
+
+/// Returns why git has failed, without credentials.
+fn describe(failure: Failure) -> String {
+    match failure {
+        Failure::Exited { errors, .. } => String::from_utf8_lossy(&errors)
+            .split_whitespace()
+            .map(without_credentials)
+            .collect::<Vec<_>>()
+            .join(" "),
+        Failure::Missing => "`git` is not on the PATH".to_owned(),
+        Failure::Start(error) | Failure::Read(error) | Failure::Wait(error) => error.to_string(),
+        Failure::TooMuchOutput | Failure::TimedOut | Failure::Interrupted => {
+            "`git` has not finished".to_owned()
+        }
+    }
 }
 
 /// A git checkout.
@@ -28,20 +49,8 @@ impl Checkout {
 
     /// Returns the answer of git to a `question`, or a sentence about its failure.
     async fn ask<T>(&self, question: impl AsyncFnOnce(&Git) -> Result<T, Failure>) -> Result<T, String> {
-        let why = match question(&Git::at(&self.top)).await {
-            Ok(answer) => return Ok(answer),
-            Err(Failure::Exited { errors, .. }) => String::from_utf8_lossy(&errors)
-                .split_whitespace()
-                .map(without_credentials)
-                .collect::<Vec<_>>()
-                .join(" "),
-            Err(Failure::Missing) => "`git` is not on the PATH".to_owned(),
-            Err(Failure::Start(error) | Failure::Read(error) | Failure::Wait(error)) => error.to_string(),
-            Err(Failure::TooMuchOutput | Failure::TimedOut | Failure::Interrupted) => {
-                "`git` has not finished".to_owned()
-            }
-        };
-        Err(format!("cannot read the checkout {}: {why}", self.top.display()))
+        let answer = question(&Git::at(&self.top)).await;
+        answer.map_err(|it| format!("cannot read the checkout {}: {}", self.top.display(), describe(it)))
     }
 
     /// Returns the hash of the commit that `revision` names, if this clone has it.
@@ -74,20 +83,6 @@ impl Checkout {
         self.ask(Git::is_shallow).await
     }
 
-    /// Returns whether a tracked file differs from HEAD.
-    pub async fn has_edits(&self) -> Result<bool, String> {
-        self.ask(Git::has_edits).await
-    }
-
-    /// Returns the files that git neither tracks nor ignores.
-    pub(crate) async fn untracked(&self) -> Result<Vec<PathBuf>, String> {
-        let listed = self
-            .ask(async |git| git.run(&["ls-files", "-z", "--others", "--exclude-standard"]).await)
-            .await?;
-        let paths = listed.split(|byte| *byte == 0).filter(|it| !it.is_empty());
-        Ok(paths.map(|it| self.top.join(OsStr::from_bytes(it))).collect())
-    }
-
     /// Returns the address of the remote `origin`, without credentials.
     pub(crate) async fn address(&self) -> Result<Option<String>, String> {
         self.ask(Git::origin).await
@@ -98,14 +93,6 @@ impl Checkout {
         let log = ["log", "-1", "--no-show-signature", "--format=%s", commit, "--"];
         let subject = self.ask(async |git| git.ask(&log).await).await?.unwrap_or_default();
         Ok(subject.chars().take(MAX_SUBJECT).collect())
-    }
-
-    /// Returns the commits that are reverted after `base`, up to HEAD.
-    pub(crate) async fn reverts(&self, base: &str) -> Result<Vec<String>, String> {
-        let Some(base) = self.resolve(base).await? else { return Ok(Vec::new()) };
-        let range = format!("{base}..HEAD");
-        let log = ["log", "-z", "--topo-order", "--no-show-signature", "--format=%H %B", &range, "--"];
-        Ok(reverted(&self.ask(async |git| git.ask(&log).await).await?.unwrap_or_default()))
     }
 }
 
@@ -119,19 +106,6 @@ pub(crate) fn repository(remote: &str) -> Option<String> {
     Some(format!("{}/{}", host.split(':').next()?, path.trim_matches('/').trim_end_matches(".git")))
 }
 
-/// Returns the reverted commits in a log that has the hash and the message of each commit, the newest first.
-fn reverted(log: &str) -> Vec<String> {
-    let mut all: Vec<String> = Vec::new();
-    for (commit, message) in log.split('\0').filter_map(|it| it.split_once(' ')) {
-        if !all.iter().any(|it| commit.starts_with(it)) {
-            let named = message.split("This reverts commit ").skip(1);
-            let hashes = named.map(|it| it.chars().take_while(char::is_ascii_hexdigit).collect::<String>());
-            all.extend(hashes.filter(|it| it.len() >= 7));
-        }
-    }
-    all
-}
-
 #[cfg(test)]
 mod tests {
     #[test]
@@ -143,15 +117,5 @@ mod tests {
         ] {
             assert_eq!(super::repository(remote).as_deref(), Some("git.example/team/fleet"), "{remote}");
         }
-    }
-
-    #[test]
-    fn a_reverted_revert_does_not_count() {
-        let revert = "bbbbbbbb Revert\n\nThis reverts commit aaaaaaaa.\0aaaaaaaa Add\0";
-        assert_eq!(super::reverted(revert), ["aaaaaaaa"]);
-        assert_eq!(
-            super::reverted(&format!("cccccccc This reverts commit bbbbbbbb.\0{revert}")),
-            ["bbbbbbbb"]
-        );
     }
 }
