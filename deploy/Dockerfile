@@ -18,7 +18,7 @@ RUN go -C /src/registry build -trimpath -ldflags='-s -w' -o /out/helm helm.sh/he
 # For the jobs of a pipeline: `make image STAGE=pipeline`. Runners expect root, and no entrypoint.
 FROM debian:bookworm-slim AS pipeline
 RUN apt-get update \
- && apt-get install --yes --no-install-recommends ca-certificates curl git jq tzdata \
+ && apt-get install --yes --no-install-recommends ca-certificates curl git jq openssh-client tzdata \
  && rm -rf /var/lib/apt/lists/*
 COPY --from=tools /out/ /usr/local/bin/
 COPY --from=build-pipeline /src/target/dist/solar-controller /usr/local/bin/

@@ -1,6 +1,6 @@
 default:
   image: registry.example.com/platform/fleet-tools:1
-variables: {GIT_DEPTH: "0"}
+variables: {GIT_DEPTH: "0", GIT_SUBMODULE_STRATEGY: recursive, GIT_SUBMODULE_FORCE_HTTPS: "true"}
 # GitLab would cancel a pipeline whose `apply` has not started, and nothing would follow that commit.
 workflow: {auto_cancel: {on_new_commit: none}}
 plan:
@@ -15,7 +15,10 @@ plan:
       solar-controller plan --from-git "${CI_MERGE_REQUEST_TARGET_BRANCH_SHA:-$CI_MERGE_REQUEST_DIFF_BASE_SHA}" \
         -R -f fleet/ -n fleet \
         --server-side --render -o markdown --fail-on uninstall,hold,bypass,danger,doubt > plan.md
+  # A fork gets no GITLAB_TOKEN, and so no comment.
+  artifacts: {expose_as: plan, paths: [plan.md], when: always}
   after_script:
+    - cat plan.md
     - |
       api() { curl "$CI_API_V4_URL/$1" "${@:2}" -fsS -H "Authorization: Bearer $GITLAB_TOKEN"; }
       send() { jq -Rs '{body: (env.MARKER + "\n" + .)}' plan.md | api "$2" -X "$1" --json @- -o /dev/null; }

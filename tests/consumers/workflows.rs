@@ -200,6 +200,8 @@ fn the_workflow_for_gitlab_works() {
     let Some(runner) = Runner::new(".gitlab-ci.yml", "gitlab") else { return };
     assert_eq!(runner.failed_waits().map(|it| it.0), [1, 2, 3].map(Some));
     assert_eq!(runner.workflow["follow"]["allow_failure"], json!({ "exit_codes": [3] }));
+    let (_, log) = runner.job_after("curl() { return 22; }; solar-controller() { echo 'The plan'; }", "plan");
+    assert!(log.contains("The plan"), "a job that may not comment hides its plan: {log}");
     a_change_is_reviewed_applied_and_followed(
         &runner,
         "gitlab",

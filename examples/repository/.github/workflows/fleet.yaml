@@ -15,10 +15,10 @@ jobs:
     concurrency: {group: "plan-${{ github.ref }}", cancel-in-progress: true}
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0}
+        with: {fetch-depth: 0, submodules: recursive}
       # HEAD merges the pull request into its first parent. The base branch may have moved since.
       - run: |
-          git config --global --add safe.directory "$PWD"
+          git config --global --add safe.directory '*'
           solar-controller plan --from-git HEAD^1 -R -f fleet/ -n fleet \
             --server-side --render -o markdown --fail-on uninstall,hold,bypass,danger,doubt | tee plan.md > "$GITHUB_STEP_SUMMARY"
       - name: Comment
@@ -42,12 +42,12 @@ jobs:
     env: {KUBECONFIG: /tmp/kubeconfig}
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0}
+        with: {fetch-depth: 0, submodules: recursive}
       - env:
           CLUSTER_LOGIN: ${{ secrets.KUBECONFIG }}
           REGISTRY_LOGIN: ${{ secrets.REGISTRY_CONFIG }}
         run: |
-          git config --global --add safe.directory "$PWD"
+          git config --global --add safe.directory '*'
           printenv CLUSTER_LOGIN > "$KUBECONFIG"
           printenv REGISTRY_LOGIN > "$RUNNER_TEMP/registry.json"
           solar-controller apply -R -f fleet/ -n fleet --prune --push oci://registry.example.com/apps \
@@ -60,11 +60,11 @@ jobs:
     env: {KUBECONFIG: /tmp/kubeconfig}
     steps:
       - uses: actions/checkout@v4
-        with: {fetch-depth: 0}
+        with: {fetch-depth: 0, submodules: recursive}
       - env:
           CLUSTER_LOGIN: ${{ secrets.KUBECONFIG }}
         run: |
-          git config --global --add safe.directory "$PWD"
+          git config --global --add safe.directory '*'
           printenv CLUSTER_LOGIN > "$KUBECONFIG"
           code=0
           solar-controller wait -n fleet --timeout 1h -o markdown > "$GITHUB_STEP_SUMMARY" || code=$?
