@@ -1186,6 +1186,13 @@ spec:
                 items:
                   description: A RolloutCheck, as the status of its Release repeats it.
                   properties:
+                    attempt:
+                      description: The attempt that it names.
+                      format: int32
+                      maximum: 2147483647.0
+                      minimum: -2147483648.0
+                      nullable: true
+                      type: integer
                     author:
                       description: Who has created it.
                       type: string
@@ -1331,6 +1338,37 @@ spec:
                     description: The last value of the annotation of `accept-content` that was handled.
                     nullable: true
                     type: string
+                  attempts:
+                    description: >-
+                      The last revisions that were resumed after a withdrawal, the newest first. All
+                      others are in their first attempt.
+                    items:
+                      description: >-
+                        The current attempt to roll out a revision. The results of checks from earlier
+                        attempts do not count.
+                      properties:
+                        keepsPasses:
+                          description: Whether earlier passes still count, because the revision was stable before.
+                          type: boolean
+                        number:
+                          description: 2 after the first `rollout resume`, and so on.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                        revision:
+                          description: The revision.
+                          type: string
+                        startTime:
+                          description: When it began.
+                          format: date-time
+                          nullable: true
+                          type: string
+                      required:
+                      - number
+                      - revision
+                      type: object
+                    type: array
                   awaitsApproval:
                     description: The stage that waits for an approval.
                     nullable: true
@@ -1415,6 +1453,12 @@ spec:
                       When the first revision after the stable one opened. Only a rollout with
                       `maxOffline` records it.
                     format: date-time
+                    nullable: true
+                    type: string
+                  inherited:
+                    description: >-
+                      The revision that became stable without stages, because the Targets had run it
+                      since before a rebuild.
                     nullable: true
                     type: string
                   lastRequest:
@@ -1769,6 +1813,9 @@ spec:
                             stage. By default the stable one.
                           nullable: true
                           type: string
+                        wasStable:
+                          description: Whether it was the stable revision before.
+                          type: boolean
                       required:
                       - revision
                       type: object

@@ -43,6 +43,15 @@ spec:
           spec:
             description: The result of a test or a review of one revision, for one stage.
             properties:
+              attempt:
+                description: >-
+                  The attempt that was tested, as in `status.rollout.attempts` of the Release. By
+                  default the one in which it was created.
+                format: int32
+                maximum: 2147483647.0
+                minimum: 1.0
+                nullable: true
+                type: integer
               author:
                 description: >-
                   The user who has created it. Only the admission policy makes that more than a

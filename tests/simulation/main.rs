@@ -2,7 +2,7 @@
 //! API server and the registries fail, and the controller is killed at any point and restarted. The invariants are
 //! checked after every step. When the faults stop, everything must converge.
 //!
-//! Each seed tells several stories: `fleet` in [`story`], [`rollouts`], [`teams`], [`stale`], [`environments`] and [`pipeline`]. `make sim SEED=n` replays a
+//! Each seed tells several stories: `fleet` in [`story`], [`rollouts`], [`teams`], [`stale`], [`environments`], [`checks`] and [`pipeline`]. `make sim SEED=n` replays a
 //! seed, and `STORY` selects one of them.
 
 #![cfg_attr(
@@ -11,6 +11,7 @@
 )]
 
 mod backup;
+mod checks;
 mod clusters;
 mod deletions;
 mod descriptors;
@@ -67,10 +68,11 @@ enum Story {
     Stale,
     Pipeline,
     Environments,
+    Checks,
 }
 
 impl Story {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 13] = [
         Self::Fleet,
         Self::Rollouts,
         Self::Health,
@@ -83,6 +85,7 @@ impl Story {
         Self::Stale,
         Self::Pipeline,
         Self::Environments,
+        Self::Checks,
     ];
 
     fn name(self) -> &'static str {
@@ -99,6 +102,7 @@ impl Story {
             Self::Stale => "stale",
             Self::Pipeline => "pipeline",
             Self::Environments => "environments",
+            Self::Checks => "checks",
         }
     }
 
@@ -119,6 +123,7 @@ impl Story {
             Self::Stale => stale::run(seed, Flaw::None),
             Self::Pipeline => pipeline::run(seed),
             Self::Environments => environments::run(seed),
+            Self::Checks => checks::run(seed),
         }
     }
 }

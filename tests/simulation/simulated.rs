@@ -45,6 +45,7 @@ const STALE_SEEDS: &[u64] =
 const PIPELINE_SEEDS: &[u64] = &[0, 1, 2, 27, 1011, 1_799_072_024_097];
 /// The same for the story of environments.
 const ENVIRONMENT_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5];
+const CHECK_SEEDS: &[u64] = &[0, 1, 2, 3];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -63,6 +64,7 @@ impl Story {
             Self::Stale => STALE_SEEDS,
             Self::Pipeline => PIPELINE_SEEDS,
             Self::Environments => ENVIRONMENT_SEEDS,
+            Self::Checks => CHECK_SEEDS,
         }
     }
 
@@ -104,6 +106,12 @@ fn known_seeds_converge() {
 #[test]
 fn known_seeds_keep_the_promises_of_rollouts() {
     let failed = all(&[Story::Rollouts], ROLLOUT_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_count_a_result_only_in_its_attempt() {
+    let failed = all(&[Story::Checks], CHECK_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 

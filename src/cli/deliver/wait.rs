@@ -7,6 +7,7 @@ use std::time::Duration;
 use solar_cluster::Connection;
 use solar_pipeline::git::Checkout;
 use solar_pipeline::record::{DEFAULT_SET, Set};
+use solar_pipeline::version::ChartVersion;
 use solar_pipeline::wait::{self, Format, Report, Which};
 use solar_terminal::{Terminal, duration, warn};
 use tokio::time::Instant;
@@ -27,6 +28,9 @@ pub struct WaitArgs {
     /// Commit whose changes to follow; by default HEAD of the checkout around the current folder
     #[arg(long, value_name = "REV")]
     commit: Option<String>,
+    /// Wait until the named Releases have this version of their chart, as after a push. Otherwise the version before may be judged
+    #[arg(long, value_name = "VERSION", requires = "releases", conflicts_with = "commit")]
+    chart_version: Option<ChartVersion>,
     /// Name of the set
     #[arg(long, default_value = DEFAULT_SET, value_parser = Set::parse_name, value_name = "SET")]
     name: String,
@@ -52,7 +56,11 @@ impl WaitArgs {
     async fn which(&self, namespace: &str) -> Result<Which, String> {
         if !self.releases.is_empty() {
             let names = self.releases.iter().map(|it| release_name(it, self.namespace.as_deref(), namespace));
-            return names.collect::<Result<_, _>>().map(Which::Releases);
+            let names = names.collect::<Result<_, _>>()?;
+            return Ok(match self.chart_version.clone() {
+                Some(version) => Which::Version(names, version),
+                None => Which::Releases(names),
+            });
         }
         let checkout = Checkout::around(Path::new("."));
         let revision = match (&self.commit, &checkout) {

@@ -146,8 +146,25 @@ fn a_test_without_an_answer_records_nothing(scene: &Scene) {
         Some("Basic YTpzM2NyZXQ=") => ("503 Down", json!({ "error": "no store for s3cret" }).to_string()),
         _ => ("400 Wrong", json!({ "errorType": "bad_data" }).to_string()),
     });
+    let mimir = serve(|head| match head.lines().find_map(|it| it.strip_prefix("x-scope-orgid: ")) {
+        Some(tenant) if head.contains("x-team: bakery") => ("422 No", format!("tenant {tenant} has no data")),
+        _ => ("401 Unauthorized", "no org id\n".to_owned()),
+    });
+    fs::write(folder.join("headers"), "X-Scope-OrgID: s3cret\r\n\r\n").unwrap();
     let ask = |flags: String| Job::start(scene, &format!("--query 1 --prometheus {flags}"));
+    for (flags, why) in [
+        ("--prometheus-header 'Bearer s3cret'", "NAME: VALUE"),
+        ("--prometheus-header-file 'X-Key: s3cret'", "cannot read"),
+        ("--prometheus-header-file token", "line 1 of"),
+        ("--prometheus-header 'Authorization: s3cret' --prometheus-token-file token", "only one of"),
+        ("--above 1 --below -1", "no sample could pass"),
+    ] {
+        ask(format!("http://{mimir} {flags}")).says(why).exits(1);
+    }
     for mut job in [
+        ask(format!("http://{mimir}")).says("no org id"),
+        ask(format!("http://{mimir} --prometheus-header-file headers --prometheus-header 'X-Team: bakery'"))
+            .says("tenant *** has no data"),
         ask(format!("http://{proxy} --prometheus-token-file token")).says("redirects"),
         ask(format!("http://a:s3cret@{proxy}")).says("no store"),
         held(scene, ""),
@@ -200,10 +217,11 @@ fn the_query_of_the_manual_needs_requests_without_errors(scene: &Scene) {
 
     let job = Job::start(scene, &flags).says("gives no answer");
     prometheus.start();
-    drop(job.says("no sample"));
+    drop(job.says("no result"));
+    ask("http_requests_total < 1").says("without `bool`").exits(1);
     ask("sum(").says("refuses --query").exits(1);
     ask("0 / rate(http_requests_total[1m])").says("returns NaN");
-    let job = Job::start(scene, &flags).says("no sample");
+    let job = Job::start(scene, &flags).says("returns NaN");
     phase.store(1, Ordering::SeqCst);
     job.exits(0);
     assert_eq!(results(scene, &scene.reaches("bakery", "Complete")), "Passed");
@@ -212,7 +230,7 @@ fn the_query_of_the_manual_needs_requests_without_errors(scene: &Scene) {
     edit(scene, "bad");
     phase.store(2, Ordering::SeqCst);
     ask(r#"2 * count(rate(http_requests_total{code="500"}[1m]))"#).says("returns 2");
-    Job::start(scene, &flags).says("returned 0").exits(1);
+    Job::start(scene, &flags).says("which is not below 0.01").exits(1);
 }
 
 fn a_repeated_job_takes_a_failure_back_across_a_restart_of_the_api_server(scene: &Scene) {

@@ -6,6 +6,7 @@ mod evidence;
 mod offline;
 mod plan;
 mod predictions;
+mod pushes;
 mod rebuild;
 mod recovery;
 mod totals;

@@ -89,13 +89,49 @@ fn a_failed_check_withdraws_its_revision_after_undo_after() {
         pass(Duration::from_mins(4)).await;
         assert_eq!(has(&sim, "cake"), [2, 1]);
         pass(Duration::from_mins(2)).await;
-        let (_, reason, message) = sim.condition("Release", "bakery", "cake", "RolledOut").unwrap();
+        let (_, found, message) = sim.condition("Release", "bakery", "cake", "RolledOut").unwrap();
         assert!(
-            reason == "Withdrawn"
+            found == "Withdrawn"
                 && message.contains("the check smoke for stage rest, and was taken back: Slow"),
             "{message}"
         );
         assert_eq!(has(&sim, "cake"), [1, 1]);
+
+        command(&sim, "resume bakery/cake").await.unwrap();
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "RolledOut")), ([2, 1], "AwaitingCheck"));
+        record(&sim, "smoke", &open_revision(&sim), "pass").await;
+        assert_eq!(has(&sim, "cake"), [2, 2]);
+        let history = command(&sim, "history bakery/cake").await.unwrap();
+        assert!(
+            history.contains("Failed (earlier attempt)") && !history.contains("Passed (earlier"),
+            "{history}"
+        );
+    });
+}
+
+#[test]
+fn a_grant_needs_a_new_pass_after_a_withdrawal_and_its_failure_outlasts_an_edited_attempt() {
+    on_paused_time(|| async {
+        let sim = platform(for_production());
+        let mut spec = stages(&[]);
+        spec["rollout"]["stages"][1]["approval"] = "Manual".into();
+        install(&sim, [release("bakery", "cake", spec)]).await;
+        record(&sim, "manager", &open_revision(&sim), "pass").await;
+        change(&sim, 2).await;
+        let revision = open_revision(&sim);
+        record(&sim, "manager", &revision, "pass").await;
+        command(&sim, "undo bakery/cake").await.unwrap();
+        change(&sim, 2).await;
+        command(&sim, "resume bakery/cake").await.unwrap();
+        command(&sim, "approve bakery/cake --stage rest").await.unwrap();
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "RolledOut")), ([2, 1], "AwaitingCheck"));
+
+        record(&sim, "manager", &revision, "fail").await;
+        let mut edited = sim.server.get_object("Release", "bakery", "cake").unwrap();
+        edited["status"]["rollout"].as_object_mut().unwrap().remove("attempts").unwrap();
+        edited["metadata"].as_object_mut().unwrap().remove("resourceVersion");
+        install(&sim, [edited]).await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "RolledOut")), ([2, 1], "CheckFailed"));
     });
 }
 

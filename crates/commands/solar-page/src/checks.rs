@@ -54,11 +54,19 @@ fn label(check: &CheckReference, result: CheckResult) -> String {
     format!("{} {}", if result == CheckResult::Passed { "Pass" } else { "Fail" }, check.name)
 }
 
-fn button(release: &ObjectName, check: &CheckReference, result: CheckResult) -> Markup {
+fn button(
+    release: &ObjectName,
+    status: &ReleaseStatus,
+    check: &CheckReference,
+    result: CheckResult,
+) -> Markup {
     let CheckReference { revision, stage, namespace, name, scope } = check;
     let pairs =
         [("revision", revision), ("stage", stage), ("in", namespace), ("check", name), ("scope", scope)];
-    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
+    let attempt =
+        Some(check::attempt(status, check)).filter(|it| *it > 1).map(|it| ("attempt", it.to_string()));
+    let query =
+        form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).extend_pairs(attempt).finish();
     let verb = if result == CheckResult::Passed { "pass" } else { "fail" };
     let href = format!("{}/{verb}?{query}", parts::href("releases", release));
     html! { a.button.main[result == CheckResult::Passed] href=(href) { (text(&label(check, result))) } }
@@ -71,7 +79,8 @@ pub(super) async fn section(
     recordable: &BTreeSet<CheckReference>,
     now: Timestamp,
 ) -> Markup {
-    let ReleaseStatus { open_checks, checks, .. } = status(source, release);
+    let status = status(source, release);
+    let ReleaseStatus { open_checks, checks, .. } = &status;
     if open_checks.is_empty() && checks.is_empty() {
         return html! {};
     }
@@ -85,23 +94,23 @@ pub(super) async fn section(
         div.table { table.wide {
             thead { tr { th { "Check" } th { "Stage" } th { "Revision" } th colspan="2" { "Result" } } }
             tbody {
-                @for check in &open_checks { tr {
+                @for check in open_checks { tr {
                     (about(check)) td { (badge(Phase::Silent, "Open")) }
                     td { @if recordable.contains(check) {
-                        span.names { (button(release, check, CheckResult::Passed)) (button(release, check, CheckResult::Failed)) }
+                        span.names { (button(release, &status, check, CheckResult::Passed)) (button(release, &status, check, CheckResult::Failed)) }
                     } }
                 } }
-                @for record in checks.iter().rev() { tr { (about(&record.check)) (result(record, authors, now)) } }
+                @for record in checks.iter().rev() { tr { (about(&record.check)) (result(&status, record, authors, now)) } }
             }
         } }
     }
 }
 
-fn result(record: &CheckRecord, authors: Authors, now: Timestamp) -> Markup {
+fn result(status: &ReleaseStatus, record: &CheckRecord, authors: Authors, now: Timestamp) -> Markup {
     let phase = if record.result == CheckResult::Passed { Phase::Ready } else { Phase::Failed };
     let link = record.link.as_ref().filter(|it| it.starts_with("https://") || it.starts_with("http://"));
     html! {
-        td { (badge(phase, &format!("{:?}", record.result))) }
+        td { (badge(phase, &format!("{:?}", record.result))) @if check::is_outdated(status, record) { small { "in an earlier attempt" } } }
         td {
             @if !authors.is_verified(record) { "claimed, not verified: " } "by " b { (text(&record.author)) }
             @if let Some(time) = &record.time { " " (parts::time(time.0, now)) }
@@ -124,7 +133,10 @@ pub(super) async fn handle(
     let [revision, stage, namespace, check, scope] = ["revision", "stage", "in", "check", "scope"]
         .map(|key| filter.get(key).unwrap_or_default().to_owned());
     let check = CheckReference { revision, stage, namespace, name: check, scope };
-    if !check::known(&status(&reader.source, name)).contains(&check) {
+    let status = status(&reader.source, name);
+    let attempt = check::attempt(&status, &check);
+    if !check::known(&status).contains(&check) || filter.get("attempt").unwrap_or("1") != attempt.to_string()
+    {
         return action::refused(
             name,
             StatusCode::CONFLICT,
@@ -134,7 +146,8 @@ pub(super) async fn handle(
     }
     if head.method == Method::POST {
         let recorded =
-            check::record(&reader.client, &check.namespace, check::spec(name, &check, result), now).await;
+            check::record(&reader.client, &check.namespace, check::spec(name, &check, attempt, result), now)
+                .await;
         return action::answered(name, recorded, |problem| check::refusal(&check, problem), now);
     }
     if !may_record(&reader.client, &check).await {

@@ -13,4 +13,5 @@ pub mod git;
 mod orders;
 pub mod record;
 pub mod stamp;
+pub mod version;
 pub mod wait;

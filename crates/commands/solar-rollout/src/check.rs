@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use kube::Client;
 use kube::api::{Api, PostParams};
-use solar_api::{CheckReference, CheckResult, ReleaseStatus, RolloutCheck, RolloutCheckSpec};
+use solar_api::{CheckRecord, CheckReference, CheckResult, ReleaseStatus, RolloutCheck, RolloutCheckSpec};
 use solar_core::naming::fit::fit;
 use solar_core::naming::object::ObjectName;
+use solar_core::rollout::attempts;
 use solar_fleet::Problem;
 
 use super::order;
@@ -23,8 +24,31 @@ pub fn known(status: &ReleaseStatus) -> BTreeSet<&CheckReference> {
     known
 }
 
-/// Returns the spec for a result of `check`, without its author.
-pub fn spec(release: &ObjectName, check: &CheckReference, result: CheckResult) -> RolloutCheckSpec {
+/// Returns the current attempt of the revision of `check`.
+pub fn attempt(status: &ReleaseStatus, check: &CheckReference) -> i32 {
+    attempts::number(status.rollout.as_ref(), &check.revision)
+}
+
+/// Returns the results in `status` that still count, one for each check, the oldest first.
+pub fn decisive(status: &ReleaseStatus) -> impl DoubleEndedIterator<Item = &CheckRecord> {
+    status.checks.iter().filter(|record| {
+        let alike = status.checks.iter().filter(|it| it.check.is_like(&record.check));
+        attempts::decisive(status.rollout.as_ref(), alike).is_some_and(|it| std::ptr::eq(it, *record))
+    })
+}
+
+/// Returns whether `record`, which is in `status`, has lost its effect through a new attempt.
+pub fn is_outdated(status: &ReleaseStatus, record: &CheckRecord) -> bool {
+    attempts::is_earlier(status.rollout.as_ref(), record) && !decisive(status).any(|it| it == record)
+}
+
+/// Returns the spec for a result of `check` in this `attempt`, without its author.
+pub fn spec(
+    release: &ObjectName,
+    check: &CheckReference,
+    attempt: i32,
+    result: CheckResult,
+) -> RolloutCheckSpec {
     let CheckReference { revision, stage, name, scope, .. } = check.clone();
     RolloutCheckSpec {
         release_ref: release.reference(),
@@ -32,6 +56,7 @@ pub fn spec(release: &ObjectName, check: &CheckReference, result: CheckResult) -
         stage,
         name,
         scope,
+        attempt: Some(attempt),
         result,
         ..RolloutCheckSpec::default()
     }

@@ -84,8 +84,8 @@ pub use rollout::{
 };
 pub use rollout_check::{CheckRecord, CheckReference, CheckResult, RolloutCheck, RolloutCheckSpec};
 pub use rollout_status::{
-    Blame, ExpediteRecord, Fallback, FirstTarget, PassedStages, RevisionCount, RolloutPhase, RolloutStatus,
-    StagePhase, StageRecord, StageStatus, Stall, SuspendedTarget, Withdrawal,
+    Attempt, Blame, ExpediteRecord, Fallback, FirstTarget, PassedStages, RevisionCount, RolloutPhase,
+    RolloutStatus, StagePhase, StageRecord, StageStatus, Stall, SuspendedTarget, Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{HeldRelease, NoticedRestore, Target, TargetSpec, TargetStatus};

@@ -49,6 +49,10 @@ pub struct RolloutCheckSpec {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 64))]
     pub scope: String,
+    /// The attempt that was tested, as in `status.rollout.attempts` of the Release. By default the one in which it was created.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1))]
+    pub attempt: Option<i32>,
     /// `Passed` or `Failed`. The latest result counts.
     pub result: CheckResult,
     /// What was found.
@@ -114,6 +118,9 @@ impl CheckReference {
 pub struct CheckRecord {
     /// What it is about.
     pub check: CheckReference,
+    /// The attempt that it names.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempt: Option<i32>,
     /// `Passed` or `Failed`.
     pub result: CheckResult,
     /// Who has created it.

@@ -36,6 +36,9 @@ pub struct RolloutStatus {
     /// running workload.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
+    /// The revision that became stable without stages, because the Targets had run it since before a rebuild.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited: Option<String>,
     /// The revision of the spec, while it is being stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
@@ -125,6 +128,9 @@ pub struct RolloutStatus {
     /// The versions of `spec.chart` that were withdrawn with a revision, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn_versions: Vec<WithdrawnVersion>,
+    /// The last revisions that were resumed after a withdrawal, the newest first. All others are in their first attempt.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub attempts: Vec<Attempt>,
     /// The stages that the last unfinished revisions have passed, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed: Vec<PassedStages>,
@@ -282,6 +288,26 @@ pub struct Withdrawal {
     /// The revision that was undone, if this one is only withdrawn because it has the same chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
+    /// Whether it was the stable revision before.
+    #[serde(default, rename = "wasStable", skip_serializing_if = "std::ops::Not::not")]
+    pub was_stable: bool,
+}
+
+/// The current attempt to roll out a revision. The results of checks from earlier attempts do not count.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Attempt {
+    /// The revision.
+    pub revision: String,
+    /// 2 after the first `rollout resume`, and so on.
+    pub number: i32,
+    /// When it began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub start_time: Option<Time>,
+    /// Whether earlier passes still count, because the revision was stable before.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_passes: bool,
 }
 
 /// What a withdrawn revision had changed.

@@ -11,11 +11,13 @@ use kube::Client;
 use kube::api::Api;
 use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
 use solar_core::naming::object::ObjectName;
+use solar_core::rollout;
 use solar_explain::escape;
 use solar_fleet::Authors;
-use solar_pipeline::check::{CheckEnding, Job, Program, Prometheus, Test};
+use solar_pipeline::check::{Access, Bounds, CheckEnding, Job, Program, Prometheus, Test};
+use solar_pipeline::version::ChartVersion;
 use solar_rollout::Subject;
-use solar_rollout::check::{effect, known, record, refusal, spec};
+use solar_rollout::check::{attempt, effect, known, record, refusal, spec};
 use solar_rollout::commits::is_commit;
 use solar_terminal::signals::Signals;
 use solar_terminal::{duration, warn};
@@ -41,6 +43,9 @@ pub struct CheckArgs {
     /// The revision that was tested or reviewed, or its commit. A command or a query tests the open one by default
     #[arg(long, value_name = "REVISION", required_unless_present_any = ["prometheus", "command"])]
     pub revision: Option<String>,
+    /// Before the test, wait until the Release has this version of its chart, as after a push. Otherwise the version before may be judged
+    #[arg(long, value_name = "VERSION", conflicts_with_all = ["pass", "fail"])]
+    pub chart_version: Option<ChartVersion>,
     /// Record that the revision has passed the check
     #[arg(long)]
     pub pass: bool,
@@ -66,9 +71,21 @@ pub struct CheckArgs {
     /// Wait until the check is due, and send --query to this Prometheus
     #[arg(long, value_name = "URL", requires = "query")]
     pub prometheus: Option<String>,
-    /// An expression that passes if all samples are 1, and fails if one is 0. Any other answer is tried again
+    /// An expression whose samples --below and --above judge. Without these, all must be 1, and 0 fails. NaN or no sample is tried again
     #[arg(long, value_name = "EXPR", conflicts_with_all = WITHOUT_QUERY)]
     pub query: Option<String>,
+    /// Fail unless each sample of --query is less than this
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, conflicts_with_all = WITHOUT_QUERY)]
+    pub below: Option<f64>,
+    /// Fail unless each sample of --query is greater than this
+    #[arg(long, value_name = "NUMBER", allow_negative_numbers = true, conflicts_with_all = WITHOUT_QUERY)]
+    pub above: Option<f64>,
+    /// A header for Prometheus, such as 'X-Scope-OrgID: shop'; can be repeated. Other processes can read it, so put a secret into a file
+    #[arg(long, value_name = "HEADER", conflicts_with_all = WITHOUT_QUERY)]
+    pub prometheus_header: Vec<String>,
+    /// File with headers for Prometheus, one in each line
+    #[arg(long, value_name = "FILE", conflicts_with_all = WITHOUT_QUERY)]
+    pub prometheus_header_file: Option<PathBuf>,
     /// File with a bearer token for Prometheus
     #[arg(long, value_name = "FILE", conflicts_with_all = WITHOUT_QUERY)]
     pub prometheus_token_file: Option<PathBuf>,
@@ -86,8 +103,14 @@ pub struct CheckArgs {
 impl CheckArgs {
     fn test(&self) -> Result<Option<Test>, String> {
         if let Some((url, query)) = self.prometheus.as_ref().zip(self.query.as_ref()) {
-            let (token, ca) = (self.prometheus_token_file.as_deref(), self.prometheus_ca_file.as_deref());
-            return Ok(Some(Test::Prometheus(Prometheus::new(url, query, token, ca)?)));
+            let access = Access {
+                token_file: self.prometheus_token_file.clone(),
+                ca_file: self.prometheus_ca_file.clone(),
+                headers: self.prometheus_header.clone(),
+                header_file: self.prometheus_header_file.clone(),
+            };
+            let bounds = Bounds { below: self.below, above: self.above };
+            return Ok(Some(Test::Prometheus(Box::new(Prometheus::new(url, query, bounds, access)?))));
         }
         Ok(self
             .command
@@ -133,6 +156,16 @@ fn is_edited(release: &Release) -> bool {
     release.status.as_ref().and_then(|it| it.observed_generation) < release.metadata.generation
 }
 
+/// Returns whether `revision` is withdrawn, and the controller has yet to handle the request that ends that.
+fn is_being_resumed(release: &Release, revision: &str) -> bool {
+    let both = rollout::CachedRollout::of(release).and_then(|it| it.request.zip(it.state));
+    both.is_some_and(|(request, state)| {
+        request.action == rollout::Action::Resume
+            && state.last_request != Some(request.id)
+            && rollout::withdrawal(&state, revision).is_some()
+    })
+}
+
 /// Returns whether the revision of `wanted` has become stable without that check, because it has not changed its stage.
 fn is_spared(release: &Release, wanted: &CheckReference) -> bool {
     let Some(status) = &release.status else { return false };
@@ -165,17 +198,24 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, clock: &Clock) -> Res
     let signals = Signals::listen().map_err(|error| format!("cannot start: {error}"))?;
     // A variable with the job's address may be unset.
     let link = args.link.clone().filter(|it| !it.is_empty());
-    let job = Job { client, release, wanted, message: args.message.clone(), link, timeout: args.timeout };
-    let (text, code) = match job.run(test, signals, || clock.wall()).await {
+    let (chart_version, message) = (args.chart_version.clone(), args.message.clone());
+    let job = Job { client, release, wanted, chart_version, message, link, timeout: args.timeout };
+    let (ending, judged) = job.run(test, signals, || clock.wall()).await;
+    let judged = judged.map(|it| format!(" {it}.")).unwrap_or_default();
+    let (text, code) = match ending {
         CheckEnding::Recorded(result, effect) => {
             warn_of_authors(client).await;
-            (effect, u8::from(result != CheckResult::Passed))
+            (effect + &judged, u8::from(result != CheckResult::Passed))
         }
-        CheckEnding::NotNeeded(why) => (format!("{why}, so nothing was tested."), 0),
+        CheckEnding::NotNeeded(why) => (format!("{why}, so nothing was tested.{judged}"), 0),
         CheckEnding::Unfinished(why) => (format!("Nothing was recorded. {why}"), 3),
         CheckEnding::Interrupted(signal) => ("Interrupted.".to_owned(), signal as u8),
         CheckEnding::Stopped(why) => {
-            return Err(escape::line(&format!("nothing was recorded for Release {}: {why}", job.release)));
+            let end = if judged.is_empty() || why.ends_with('.') { "" } else { "." };
+            return Err(escape::line(&format!(
+                "nothing was recorded for Release {}: {why}{end}{judged}",
+                job.release
+            )));
         }
     };
     Ok((escape::line(&text), code))
@@ -215,6 +255,12 @@ async fn record_given(
                 "nothing was recorded, because the controller has not seen the last edit of Release {release} yet: try again"
             ));
         }
+        // The result would belong to the attempt that is just ending.
+        Ok(found) if is_being_resumed(&found, &wanted.revision) => {
+            return Err(format!(
+                "nothing was recorded, because the controller has not seen `rollout resume` of Release {release} yet: try again"
+            ));
+        }
         Ok(found) if args.pass && is_spared(&found, &wanted) => {
             let CheckReference { revision, name, .. } = wanted;
             return Ok(escape::line(&format!(
@@ -237,10 +283,16 @@ async fn record_given(
     let spec = RolloutCheckSpec {
         message: args.message.clone(),
         link: args.link.clone(),
-        ..spec(&release, &check, result)
+        ..spec(&release, &check, attempt(&status, &check), result)
     };
     record(client, &check.namespace, spec, now).await.map_err(|problem| refusal(&check, &problem))?;
     warn_of_authors(client).await;
+    let withdrawal = status.rollout.as_ref().and_then(|it| rollout::withdrawal(it, &check.revision));
+    if withdrawal.is_some_and(|it| !it.was_stable) {
+        warn(
+            "warning: the revision is withdrawn. `rollout resume` begins a new attempt, in which this result does not count",
+        );
+    }
     Ok(escape::line(&effect(&check, result)))
 }
 

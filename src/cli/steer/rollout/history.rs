@@ -87,18 +87,24 @@ struct Checked<'a> {
     #[serde(flatten)]
     record: &'a CheckRecord,
     author_is_verified: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_outdated: bool,
 }
 
 /// Returns a table of the results, the latest one last.
 fn results(checks: &[Checked<'_>], now: Timestamp) -> String {
     let mut rows = vec![["REVISION", "STAGE", "CHECK", "RESULT", "BY", "AGE", "MESSAGE"].map(Cell::from)];
-    for Checked { record: CheckRecord { check, result, author, time, message, link }, author_is_verified } in
-        checks
+    for Checked {
+        record: CheckRecord { check, result, author, time, message, link, .. },
+        author_is_verified,
+        is_outdated,
+    } in checks
     {
         let by = if *author_is_verified { author.clone() } else { format!("{author} (claimed)") };
         let age = time.as_ref().map(|time| age(time.0, now)).unwrap_or_default();
         let details = message.iter().chain(link).map(String::as_str).collect::<Vec<_>>().join(" ");
-        let (name, result) = (format!("{}/{}", check.namespace, check.name), format!("{result:?}"));
+        let remark = if *is_outdated { " (earlier attempt)" } else { "" };
+        let (name, result) = (format!("{}/{}", check.namespace, check.name), format!("{result:?}{remark}"));
         rows.push([&*check.revision, &check.stage, &name, &result, &by, &age, &details].map(Cell::from));
     }
     table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() })
@@ -134,8 +140,11 @@ impl<'a> Entry<'a> {
 pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) -> Result<String, String> {
     let records = subject.release.status.as_ref().map_or(&[][..], |status| &status.checks);
     let authors = if records.is_empty() { Authors::default() } else { Authors::read(subject.client).await };
-    let checks =
-        records.iter().map(|record| Checked { record, author_is_verified: authors.is_verified(record) });
+    let checks = records.iter().map(|record| Checked {
+        record,
+        author_is_verified: authors.is_verified(record),
+        is_outdated: subject.release.status.iter().any(|it| solar_rollout::check::is_outdated(it, record)),
+    });
     let checks: Vec<_> = checks.collect();
     let results =
         results(&checks, now) + &authors.warning().filter(|_| !checks.is_empty()).unwrap_or_default();

@@ -90,7 +90,7 @@ pub enum RolloutCommand {
         stage: Option<String>,
     },
     /// Record the result of a check that a stage or a ReferenceGrant asks for. With a command or a query, wait for its turn and test it
-    Check(CheckArgs),
+    Check(Box<CheckArgs>),
     /// Pause the rollout: Targets that have the new revision keep it, and no others get it
     Pause(RolloutArgs),
     /// Continue a paused rollout, or roll out an undone revision again

@@ -2,8 +2,10 @@
 //!
 //! It polls one Release, because the role `solar-checker` may not watch.
 
+mod headers;
 mod program;
 mod prometheus;
+mod query;
 mod samples;
 mod turn;
 
@@ -22,8 +24,10 @@ use solar_terminal::warn;
 use tokio::time::{Instant, sleep, timeout};
 
 pub use self::program::Program;
-pub use self::prometheus::Prometheus;
-use self::turn::{Halt, UNSEEN};
+pub use self::prometheus::{Access, Prometheus};
+pub use self::samples::Bounds;
+use self::turn::{Halt, Turn, UNSEEN};
+use crate::version::{self, ChartVersion};
 
 const POLL: Duration = Duration::from_secs(1);
 /// The further pause after a query without a result.
@@ -39,7 +43,7 @@ pub enum Test {
     /// The exit code of a command.
     Program(Box<Program>),
     /// The samples of a query.
-    Prometheus(Prometheus),
+    Prometheus(Box<Prometheus>),
 }
 
 /// What a test has found.
@@ -72,6 +76,8 @@ pub struct Job<'a> {
     pub release: ObjectName,
     /// The check. Empty fields stand for any.
     pub wanted: CheckReference,
+    /// The version of the chart to wait for; by default the one that the Release has.
+    pub chart_version: Option<ChartVersion>,
     /// Replaces the message of the test.
     pub message: Option<String>,
     /// The address of a page with details.
@@ -87,6 +93,8 @@ struct Progress {
     said: String,
     /// How many more refusals are repeated.
     patience: u8,
+    /// A sentence about the version of the chart that was judged last.
+    judged: Option<String>,
 }
 
 impl Progress {
@@ -129,23 +137,26 @@ async fn in_time<T>(request: impl Future<Output = Result<T, Problem>>) -> Result
 
 impl Job<'_> {
     /// Runs the job, and prints its progress on standard error. The command has ended when this returns.
+    ///
+    /// Also returns a sentence about the version of the chart that it has judged, if the Release has `spec.chart`.
     pub async fn run(
         &self,
         mut test: Test,
         mut signals: Signals,
         now: impl Fn() -> Timestamp,
-    ) -> CheckEnding {
+    ) -> (CheckEnding, Option<String>) {
+        let mut progress = Progress::default();
         let work = async {
             self.validate().map_err(|why| CheckEnding::Stopped(why.to_owned()))?;
-            let (began, mut progress) = (Instant::now(), Progress::default());
+            let began = Instant::now();
             let tested = timeout(self.timeout, self.test(&mut test, &mut progress)).await;
-            let (check, verdict) = tested.map_err(|_| progress.timed_out())??;
+            let (turn, verdict) = tested.map_err(|_| progress.timed_out())??;
             progress.say(verdict.message.clone());
             let recording = async {
-                while let Err(halt) = self.record(&check, &verdict, now(), &mut progress).await {
+                while let Err(halt) = self.record(&turn, &verdict, now(), &mut progress).await {
                     progress.pause(halt).await?;
                 }
-                Ok(CheckEnding::Recorded(verdict.result, effect(&check, verdict.result)))
+                Ok(CheckEnding::Recorded(verdict.result, effect(&turn.check, verdict.result)))
             };
             let recorded =
                 timeout(self.timeout.saturating_sub(began.elapsed()).max(TO_RECORD), recording).await;
@@ -159,7 +170,7 @@ impl Job<'_> {
         if let Test::Program(program) = &mut test {
             program.end().await;
         }
-        outcome
+        (outcome, progress.judged)
     }
 
     /// Refuses what the API server would only refuse after the test.
@@ -200,32 +211,44 @@ impl Job<'_> {
         release.ok_or_else(|| Halt::Wait(UNSEEN.to_owned()))
     }
 
+    /// Returns the check to test now, and notes for which version of the chart that was decided.
+    fn due(&self, release: &Release, wanted: &CheckReference, progress: &mut Progress) -> Result<Turn, Halt> {
+        progress.judged = None;
+        if let Some(version) = &self.chart_version {
+            turn::has_version(release, version)?;
+        }
+        let chart = release.status.as_ref().and_then(|it| it.chart.as_ref());
+        progress.judged = chart.map(|it| version::judged(it, self.chart_version.is_some()));
+        turn::due(release, wanted)
+    }
+
     /// Repeats the test while the check is due, until it has a result.
     async fn test(
         &self,
         test: &mut Test,
         progress: &mut Progress,
-    ) -> Result<(CheckReference, TestResult), CheckEnding> {
+    ) -> Result<(Turn, TestResult), CheckEnding> {
         let (mut wanted, mut has_begun) = (self.wanted.clone(), false);
         loop {
             let release = self.read(progress).await.inspect(|_| progress.patience = REFUSALS);
-            let check = match release.and_then(|it| turn::due(&it, &wanted)) {
-                Ok(check) => check,
+            let turn = match release.and_then(|it| self.due(&it, &wanted, progress)) {
+                Ok(turn) => turn,
                 Err(halt) => {
                     progress.pause(halt).await?;
                     continue;
                 }
             };
+            let check = &turn.check;
             if !std::mem::replace(&mut has_begun, true) {
                 progress.say(format!("Testing revision {} for stage {}", check.revision, check.stage));
                 wanted.revision.clone_from(&check.revision);
             }
             let found = match test {
-                Test::Program(program) => program.run(&self.release, &check).await,
+                Test::Program(program) => program.run(&self.release, check).await,
                 Test::Prometheus(prometheus) => prometheus.ask().await,
             };
             match found {
-                Ok(verdict) => return Ok((check, verdict)),
+                Ok(verdict) => return Ok((turn, verdict)),
                 Err(halt) => progress.pause(halt).await?,
             }
             sleep(QUERY_PAUSE).await;
@@ -235,16 +258,17 @@ impl Job<'_> {
     /// Records the result if it still counts. A repetition after a lost response only records the same result twice.
     async fn record(
         &self,
-        check: &CheckReference,
+        turn: &Turn,
         verdict: &TestResult,
         now: Timestamp,
         progress: &mut Progress,
     ) -> Result<(), Halt> {
-        turn::still_counts(&self.read(progress).await?, check)?;
+        turn::still_counts(&self.read(progress).await?, turn)?;
+        let check = &turn.check;
         let spec = RolloutCheckSpec {
             message: Some(self.message.as_ref().unwrap_or(&verdict.message).clone()),
             link: self.link.clone(),
-            ..spec(&self.release, check, verdict.result)
+            ..spec(&self.release, check, turn.attempt, verdict.result)
         };
         let recorded = in_time(record(self.client, &check.namespace, spec, now)).await;
         recorded.map_err(|problem| progress.after(&problem, refusal(check, &problem)))

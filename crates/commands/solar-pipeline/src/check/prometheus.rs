@@ -3,13 +3,16 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use http::StatusCode;
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use http::header::AUTHORIZATION;
+use http::{HeaderMap, StatusCode};
 use net_settings::pem;
 use net_settings::proxy::ProxyRules;
 use url::Url;
 
+use super::headers::{self, Secrets};
 use super::turn::Halt;
-use super::{REQUEST_TIMEOUT, TestResult, samples};
+use super::{Bounds, REQUEST_TIMEOUT, TestResult, query, samples};
 
 /// The most bytes of a response.
 const MAX_RESPONSE: usize = 4 << 20;
@@ -18,8 +21,58 @@ const MAX_RESPONSE: usize = 4 << 20;
 pub struct Prometheus {
     client: reqwest::Client,
     url: Url,
-    /// It is read for each request, because a projected token may expire during the wait.
-    token_file: Option<PathBuf>,
+    bounds: Bounds,
+    access: Access,
+}
+
+/// How a query gets into Prometheus. It has no `Debug`, because a header may be a secret.
+pub struct Access {
+    /// Contains a bearer token.
+    pub token_file: Option<PathBuf>,
+    /// Contains further CA certificates.
+    pub ca_file: Option<PathBuf>,
+    /// Each as `NAME: VALUE`.
+    pub headers: Vec<String>,
+    /// Contains further headers, one in each line.
+    pub header_file: Option<PathBuf>,
+}
+
+impl Access {
+    /// Returns the headers for a request to `url`. The files are read each time, because a projected token may expire during the wait.
+    fn headers(&self, url: &Url) -> Result<HeaderMap, String> {
+        let mut all = HeaderMap::new();
+        for line in &self.headers {
+            headers::add(&mut all, line).map_err(|why| format!("a --prometheus-header {why}"))?;
+        }
+        if let Some(path) = &self.header_file {
+            headers::add_file(&mut all, path)?;
+        }
+        let has_user = !url.username().is_empty() || url.password().is_some();
+        if [has_user, self.token_file.is_some(), all.contains_key(AUTHORIZATION)]
+            .iter()
+            .filter(|it| **it)
+            .count()
+            > 1
+        {
+            return Err("give only one of credentials in --prometheus, --prometheus-token-file, and the header Authorization".to_owned());
+        }
+        if let Some(path) = &self.token_file {
+            headers::add(&mut all, &format!("{AUTHORIZATION}: Bearer {}", token(path)?))?;
+        }
+        Ok(all)
+    }
+}
+
+/// Returns what the error of a server or a proxy may quote from `request`.
+fn secrets(request: &reqwest::Request, address: &Url) -> Secrets {
+    let values = || request.headers().values().filter_map(|it| it.to_str().ok());
+    let passwords: Vec<_> = values()
+        .filter_map(|it| {
+            let login = String::from_utf8(BASE64_STANDARD.decode(it.strip_prefix("Basic ")?).ok()?).ok()?;
+            Some(login.split_once(':')?.1.to_owned())
+        })
+        .collect();
+    Secrets::of(values().chain(passwords.iter().map(String::as_str)).chain(address.password()))
 }
 
 /// Returns the address of an instant query. It keeps the path and the parameters of `address`.
@@ -64,27 +117,18 @@ fn cause(error: reqwest::Error) -> String {
 }
 
 impl Prometheus {
-    /// Checks the address and the files, so that a mistake shows before the wait.
-    pub fn new(
-        address: &str,
-        query: &str,
-        token_file: Option<&Path>,
-        ca_file: Option<&Path>,
-    ) -> Result<Self, String> {
+    /// Checks the address, the query and the files, so that a mistake shows before the wait.
+    pub fn new(address: &str, query: &str, bounds: Bounds, access: Access) -> Result<Self, String> {
         let url = endpoint(address, query)?;
-        if token_file.map(token).transpose()?.is_some()
-            && (!url.username().is_empty() || url.password().is_some())
-        {
-            return Err(
-                "--prometheus contains credentials: remove them, or --prometheus-token-file".to_owned()
-            );
-        }
+        bounds.validate()?;
+        query::validate(query, bounds.are_given())?;
+        access.headers(&url)?;
         let builder = reqwest::Client::builder()
             // Another server must neither get the token nor decide the check.
             .redirect(reqwest::redirect::Policy::none())
             .proxy(ProxyRules::from_env().for_reqwest())
             .timeout(REQUEST_TIMEOUT);
-        let builder = match ca_file {
+        let builder = match &access.ca_file {
             Some(path) => builder.tls_certs_merge(authorities(path)?),
             // An image without CAs can still use plain HTTP.
             None if url.scheme() == "http" => builder.tls_certs_only([]),
@@ -93,34 +137,28 @@ impl Prometheus {
         let client = builder
             .build()
             .map_err(|error| format!("cannot create a client for Prometheus: {}", cause(error)))?;
-        Ok(Self { client, url, token_file: token_file.map(Into::into) })
+        Ok(Self { client, url, bounds, access })
     }
 
     pub(super) async fn ask(&self) -> Result<TestResult, Halt> {
-        let (status, body) =
-            self.send().await.map_err(|why| Halt::Wait(format!("Prometheus gives no answer: {why}")))?;
-        samples::verdict(status, &body)
+        let no_answer = |why| Halt::Wait(format!("Prometheus gives no answer: {why}"));
+        let headers = self.access.headers(&self.url).map_err(no_answer)?;
+        let request =
+            self.client.get(self.url.clone()).headers(headers).build().map_err(cause).map_err(no_answer)?;
+        let secrets = secrets(&request, &self.url);
+        let (status, body) = self.send(request).await.map_err(no_answer)?;
+        samples::verdict(status, &body, self.bounds, &secrets)
     }
 
-    async fn send(&self) -> Result<(StatusCode, String), String> {
-        let token = self.token_file.as_deref().map(token).transpose()?;
-        let mut request = self.client.get(self.url.clone());
-        if let Some(token) = &token {
-            request = request.bearer_auth(token);
-        }
-        let (mut response, mut bytes) = (request.send().await.map_err(cause)?, Vec::new());
+    async fn send(&self, request: reqwest::Request) -> Result<(StatusCode, String), String> {
+        let (mut response, mut bytes) = (self.client.execute(request).await.map_err(cause)?, Vec::new());
         while let Some(chunk) = response.chunk().await.map_err(cause)? {
             if bytes.len() + chunk.len() > MAX_RESPONSE {
                 return Err(format!("the response exceeds {} MiB: aggregate with `min`", MAX_RESPONSE >> 20));
             }
             bytes.extend_from_slice(&chunk);
         }
-        let (status, body) = (response.status(), String::from_utf8_lossy(&bytes));
-        // The error of a proxy may quote the request.
-        Ok(match token.as_deref().or(self.url.password()).filter(|_| status != StatusCode::OK) {
-            Some(secret) => (status, body.replace(secret, "***")),
-            None => (status, body.into_owned()),
-        })
+        Ok((response.status(), String::from_utf8_lossy(&bytes).into_owned()))
     }
 }
 

@@ -9,10 +9,11 @@ use solar_core::delivery::reasons::{DeliverableReason, Need, VersionReason};
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 use solar_core::rollout;
-use solar_rollout::check::known;
+use solar_rollout::check::{attempt, decisive, known};
 use solar_rollout::current_condition;
 
 use super::CheckEnding;
+use crate::version::{Arrival, ChartVersion};
 
 pub(super) const UNSEEN: &str = "The controller has not processed the last change yet";
 
@@ -94,8 +95,27 @@ fn exists(release: &Release, status: &ReleaseStatus, wanted: &CheckReference) ->
         || !fits(&wanted.namespace, release.metadata.namespace.as_deref().unwrap_or_default())
 }
 
+/// A check in one attempt of its revision.
+#[derive(Debug)]
+pub(super) struct Turn {
+    pub check: CheckReference,
+    pub attempt: i32,
+}
+
+/// Succeeds once the Release has the `wanted` version of its chart. What has become of an earlier version does not matter.
+pub(super) fn has_version(release: &Release, wanted: &ChartVersion) -> Result<(), Halt> {
+    let none = ReleaseStatus::default();
+    let range = release.spec.chart.as_ref().map(|it| &*it.version);
+    match wanted.arrival(range, release.status.as_ref().unwrap_or(&none)) {
+        Arrival::Chosen => Ok(()),
+        Arrival::Awaited(why) => Err(Halt::Wait(why)),
+        Arrival::Overtaken(why) => Err(Halt::End(CheckEnding::Unfinished(why))),
+        Arrival::Excluded(why) => stop(why),
+    }
+}
+
 /// Returns the check to test now. Empty fields of `wanted` stand for any.
-pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckReference, Halt> {
+pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<Turn, Halt> {
     let (status, main) = current(release, &wanted.revision)?;
     let state = status.rollout.as_ref();
     let staged = state.filter(|it| it.phase == RolloutPhase::Staged);
@@ -113,7 +133,7 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
         .copied()
         .filter(|it| is_asked && staged.is_none_or(|state| has_reached(state, &it.stage)));
     let has_failed = |check: &CheckReference| {
-        status.checks.iter().rfind(|it| it.check == *check).is_some_and(|it| it.result == CheckResult::Failed)
+        decisive(status).any(|it| it.check == *check && it.result == CheckResult::Failed)
     };
     match &reached.collect::<Vec<_>>()[..] {
         [] => {}
@@ -130,7 +150,7 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
                 "revision {revision} has failed the check {name}: to test it again, add --revision {revision}"
             ));
         }
-        [only] => return Ok((*only).clone()),
+        [only] => return Ok(Turn { check: (*only).clone(), attempt: attempt(status, only) }),
         several => {
             let flags: Vec<_> = several
                 .iter()
@@ -150,7 +170,7 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
     // Without stages, the Targets ask for checks a moment after the Release has seen its edit.
     let is_over =
         cause.status == "True" && (state.is_some() || status.targets.is_none_or(|it| it.installing == 0));
-    let (name, last) = (&wanted.name, status.checks.iter().rfind(|it| state.is_some() && is_own(&it.check)));
+    let (name, last) = (&wanted.name, decisive(status).rfind(|it| state.is_some() && is_own(&it.check)));
     let not_needed = |why| Err(Halt::End(CheckEnding::NotNeeded(why)));
     match last.map(|it| (&it.check.revision, it.result)) {
         _ if !open.is_empty() => wait(),
@@ -169,8 +189,13 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<CheckRef
 }
 
 /// Succeeds if a result still describes `tested`. After another edit, the test may have seen either revision.
-pub(super) fn still_counts(release: &Release, tested: &CheckReference) -> Result<(), Halt> {
+pub(super) fn still_counts(release: &Release, turn: &Turn) -> Result<(), Halt> {
+    let tested = &turn.check;
     let (status, _) = current(release, &tested.revision)?;
+    if attempt(status, tested) != turn.attempt {
+        let why = "The revision was withdrawn and resumed during the test";
+        return Err(Halt::End(CheckEnding::Unfinished(why.to_owned())));
+    }
     // Another job may have passed it meanwhile, which a failure takes back.
     if status.open_checks.contains(tested) || status.rollout.is_some() && known(status).contains(tested) {
         Ok(())
@@ -227,13 +252,17 @@ mod tests {
                 }
                 ("result", result) => push(
                     &mut status["checks"],
-                    json!({ "check": check("eu"), "result": result, "author": "ci" }),
+                    json!({ "check": check("eu"), "attempt": 1, "result": result, "author": "ci" }),
                 ),
                 ("hold", reason) => push(&mut status["conditions"], condition("Deliverable", reason)),
                 (field @ ("revision" | "next"), id) => status["rollout"][field] = id.into(),
                 ("no-eu", _) => status["rollout"]["stages"][1]["total"] = 0.into(),
                 ("widened", _) => status["openChecks"][0]["scope"] = "wider".into(),
                 ("withdrawn", _) => status["rollout"]["withdrawn"] = json!([{ "revision": "r2" }]),
+                ("resumed", keeps) => {
+                    status["rollout"]["attempts"] =
+                        json!([{ "revision": "r2", "number": 2, "keepsPasses": keeps == "stable" }]);
+                }
                 ("installing", _) => {
                     status["targets"] = json!({ "installed": 0, "installing": 1, "failed": 0, "unknown": 0 });
                 }
@@ -262,6 +291,10 @@ mod tests {
             ("CheckFailed done=canary open=eu result=Failed", "smoke", "add --revision r2"),
             ("CheckFailed done=canary open=eu result=Failed", "smoke eu r2", "Ok(\"eu"),
             ("CheckFailed open=eu result=Failed", "smoke", "Stopped"),
+            ("AwaitingCheck done=canary open=eu result=Failed resumed", "smoke", "Ok(\"eu"),
+            ("Progressing result=Passed resumed", "smoke", "Wait"),
+            ("Progressing result=Passed resumed=stable", "smoke", "already passed"),
+            ("Complete result=Failed resumed", "smoke", "NotNeeded"),
             ("BudgetExceeded done=canary open=eu", "smoke", "Stopped"),
             ("RevisionNotStored done=canary open=eu", "smoke", "Stopped"),
             ("Progressing done=canary result=Passed", "smoke", "already passed"),
@@ -285,7 +318,7 @@ mod tests {
             let mut next = || parts.next().unwrap_or_default();
             let check =
                 CheckReference { name: next(), stage: next(), revision: next(), ..Default::default() };
-            let found = format!("{:?}", due(&release(words), &check).map(|it| it.stage));
+            let found = format!("{:?}", due(&release(words), &check).map(|it| it.check.stage));
             assert!(found.contains(expected), "{words}, {wanted}: {found}");
         }
     }
@@ -300,9 +333,10 @@ mod tests {
             ("AwaitingCheck open=eu widened result=Failed", "Unfinished"),
             ("AwaitingCheck result=Failed unstaged", "Unfinished"),
             ("Withdrawn withdrawn", "Stopped"),
+            ("AwaitingCheck open=eu resumed", "withdrawn and resumed"),
         ] {
-            let found =
-                format!("{:?}", still_counts(&release(words), &serde_json::from_value(check("eu")).unwrap()));
+            let turn = Turn { check: serde_json::from_value(check("eu")).unwrap(), attempt: 1 };
+            let found = format!("{:?}", still_counts(&release(words), &turn));
             assert!(found.contains(expected), "{words}: {found}");
         }
     }

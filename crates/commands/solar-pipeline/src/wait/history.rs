@@ -11,6 +11,7 @@ use super::report::WaitState;
 use crate::effect::{Effect, Leaves};
 use crate::git::short;
 use crate::record::{Key, Progress, Record, Run, Set};
+use crate::version::ChartVersion;
 
 /// What the cluster should store of an object.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -48,6 +49,10 @@ pub(super) struct Subject {
     /// What the record alone says against a success.
     pub verdict: WaitState,
     pub notes: Vec<String>,
+    /// Whether the user has named the Releases, instead of a commit or a run.
+    pub is_named: bool,
+    /// The version of their chart that the named Releases must have.
+    pub chart_version: Option<ChartVersion>,
 }
 
 /// What git knows about the commit.
@@ -210,9 +215,15 @@ fn unfinished(run: &Run) -> WaitState {
 }
 
 impl Subject {
-    pub fn of_releases(names: &[ObjectName]) -> Self {
+    pub fn of_releases(names: &[ObjectName], version: Option<&ChartVersion>) -> Self {
         let objects = names.iter().map(|it| (Key::own("Release", it), Followed::default())).collect();
-        Self { title: "the named Releases".to_owned(), objects, ..Self::default() }
+        Self {
+            title: "the named Releases".to_owned(),
+            objects,
+            is_named: true,
+            chart_version: version.cloned(),
+            ..Self::default()
+        }
     }
 
     pub async fn read(set: &Set, record: &Record, which: &Which) -> Result<Self, String> {
@@ -244,6 +255,8 @@ impl Subject {
         let others = own.iter().filter(|it| commit.is_some() && it.commit != commit);
         let places = record.places.iter().filter(|it| it.group == solar_api::GROUP);
         Ok(Self {
+            is_named: false,
+            chart_version: None,
             title: match commit.as_deref().map(short) {
                 None => title(first),
                 Some(it) if own.iter().all(|run| record.is_by_hand(run)) => {

@@ -30,6 +30,7 @@ use solar_core::naming::object::ObjectName;
 pub use self::report::{Format, Report};
 pub use self::session::follow;
 use crate::git::Checkout;
+use crate::version::ChartVersion;
 
 /// What to follow.
 #[derive(Clone, Debug)]
@@ -47,4 +48,17 @@ pub enum Which {
     Last,
     /// These Releases as they are stored, whichever set they belong to.
     Releases(Vec<ObjectName>),
+    /// These Releases, once they have this version of their chart.
+    Version(Vec<ObjectName>, ChartVersion),
+}
+
+impl Which {
+    /// Returns the Releases that it names, with the version that they must have.
+    fn releases(&self) -> Option<(&[ObjectName], Option<&ChartVersion>)> {
+        match self {
+            Self::Releases(names) => Some((names, None)),
+            Self::Version(names, version) => Some((names, Some(version))),
+            Self::Run(_) | Self::Commit { .. } | Self::Last => None,
+        }
+    }
 }

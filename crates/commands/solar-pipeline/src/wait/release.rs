@@ -25,6 +25,8 @@ use super::objects::{Details, UNPROCESSED};
 use super::report::{Item, Tally, WaitState};
 use super::tables::{Rollout, Stages};
 use super::view::View;
+use crate::record::Key;
+use crate::version::{self, Arrival};
 
 pub(super) type Marks = BTreeMap<ObjectName, Mark>;
 
@@ -211,6 +213,31 @@ fn count(
 
 /// Returns the result of the Release `name`, unless the commit leaves it alone. `ways` are those that do not begin at a Target.
 pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, marks: &Marks) -> Option<Item> {
+    let mut item = judge_stored(view, name, ways, marks)?;
+    let Some(release) = view.cache().releases.get(name) else { return Some(item) };
+    let status = release.status.get();
+    let wanted = view
+        .subject
+        .chart_version
+        .as_ref()
+        .filter(|_| view.subject.objects.contains_key(&Key::own("Release", name)));
+    let range = release.chart.as_ref().map(|it| &*it.source.version);
+    // What has become of another version does not matter.
+    match wanted.map_or(Arrival::Chosen, |it| it.arrival(range, &status)) {
+        Arrival::Chosen => {}
+        Arrival::Awaited(why) => return Some(WaitState::Waiting(why).into()),
+        Arrival::Overtaken(why) | Arrival::Excluded(why) => return Some(WaitState::Failed(why).into()),
+    }
+    let chart = status.chart.filter(|it| Some(&*it.range) == range);
+    // A commit says which exact version it means.
+    let needs_name = chart.as_ref().filter(|it| view.subject.is_named || it.range != it.version);
+    item.remark = needs_name.map(|it| version::judged(it, wanted.is_some()));
+    item.chart_version = chart.map(|it| it.version);
+    Some(item)
+}
+
+/// Judges the Release with the version that it has.
+fn judge_stored(view: &View<'_>, name: &ObjectName, ways: &Ways, marks: &Marks) -> Option<Item> {
     let is_direct = ways.contains(&Way::Content) || ways.contains(&Way::Binding);
     let (object, mut item) = (Object::new("Release", name), Item::default());
     let unseen = if is_affected(ways) { hidden::judge(view, name, ways, &mut item) } else { WaitState::Done };

@@ -119,6 +119,10 @@ pub(super) struct Item {
     pub status: Option<String>,
     /// Whether a cluster has installed new content that no stage has tested.
     pub is_untested: bool,
+    /// The version of the chart that was judged.
+    pub chart_version: Option<String>,
+    /// A sentence about that version.
+    pub remark: Option<String>,
     counts: BTreeMap<Tally, usize>,
     /// The Targets that have not confirmed the change, by their cause.
     named: BTreeMap<Tally, BTreeMap<String, Vec<String>>>,
@@ -160,6 +164,7 @@ impl Item {
         for (tally, (why, targets)) in shown() {
             lines.push(format!("  {} on {}: {why}", tally.words(), listed_grouped(targets, MAX_NAMED)));
         }
+        lines.extend(self.remark.iter().map(|it| format!("  {it}")));
         lines
     }
 }
@@ -259,13 +264,17 @@ impl Report {
             let groups = it.named.iter().flat_map(|(tally, all)| {
                 all.iter().map(move |(why, names)| json!({ "state": tally, "message": why, "names": names }))
             });
-            json!({
+            let mut item = json!({
                 "object": object,
                 "result": it.verdict.outcome().1,
                 "message": it.verdict.message().or(it.status.as_deref()),
                 "counts": it.counts,
                 "targets": groups.collect::<Vec<_>>(),
-            })
+            });
+            if let Some(version) = &it.chart_version {
+                item["chartVersion"] = json!(version);
+            }
+            item
         };
         let (verdict, objects) = (self.verdict(), self.items.iter().map(item).collect::<Vec<_>>());
         json!({

@@ -55,8 +55,8 @@ impl<'a> Session<'a> {
         {
             *revision = commit;
         }
-        let (records, gap, subject) = if let Which::Releases(names) = &which {
-            (stream::pending().boxed(), None, Subject::of_releases(names))
+        let (records, gap, subject) = if let Some((names, version)) = which.releases() {
+            (stream::pending().boxed(), None, Subject::of_releases(names, version))
         } else {
             let api =
                 Api::namespaced_with(client.clone(), &set.namespace, &ApiResource::erase::<ConfigMap>(&()));
@@ -137,7 +137,7 @@ impl<'a> Session<'a> {
             self.read_record().await?;
         }
         let judged = self.board.judge(&self.subject, now);
-        if let (Which::Releases(names), Ok(_), false) = (&self.which, &judged, self.has_judged)
+        if let (Some((names, _)), Ok(_), false) = (self.which.releases(), &judged, self.has_judged)
             && let Some(name) =
                 names.iter().find(|it| !self.board.has(&solar_explain::Object::new("Release", it)))
         {

@@ -164,12 +164,12 @@ fn rollout_status() -> Value {
             "startTime": "2026-01-02T03:04:05Z", "withoutHealth": 1, "passTime": "2026-01-02T03:04:06Z",
             "first": [{ "target": "a/b", "silent": true }], "unproven": true,
         }],
-        "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why", "chart": "c", "origin": "r4", "blame": { "version": true, "settings": true } }],
+        "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why", "chart": "c", "origin": "r4", "wasStable": true, "blame": { "version": true, "settings": true } }],
         "revisions": [{ "revision": "r2", "targets": 4, "pending": 1 }], "withoutHealth": 1,
         "soakPauseTime": "2026-01-02T03:04:05Z", "soakRepeats": 1, "stalledSeconds": 12,
-        "unproven": true, "next": "r4", "withdrawnVersions": withdrawn_versions(),
+        "unproven": true, "inherited": "r0", "next": "r4", "withdrawnVersions": withdrawn_versions(),
         "passed": [{ "revision": "r8", "stages": ["canary"] }],
-        "replaced": ["r8"],
+        "replaced": ["r8"], "attempts": [{ "revision": "r2", "number": 2, "startTime": time, "keepsPasses": true }],
         "expedited": true, "expedites": [{ "entry": expedite(), "late": true }], "acceptedContent": "1.0.0 sha256:00",
     })
 }
@@ -219,7 +219,7 @@ fn rollout_check() -> Full {
         plural: "rolloutchecks",
         spec: json!({
             "releaseRef": reference("web"), "revision": "r0a1b2c3d4", "stage": "canary", "name": "smoke",
-            "scope": "0a", "result": "Failed", "message": "why", "link": "https://ci.example/1", "author": "tester",
+            "scope": "0a", "attempt": 2, "result": "Failed", "message": "why", "link": "https://ci.example/1", "author": "tester",
         }),
         status: Value::Null,
         cells: json!(["web", "r0a1b2c3d4", "canary", "smoke", "Failed"]),
@@ -404,7 +404,7 @@ fn catalog() -> Vec<Full> {
                 "rollout": rollout_status(),
                 "openChecks": [check_reference()],
                 "checks": [{
-                    "check": check_reference(), "result": "Passed", "author": "tester", "time": "2026-01-02T03:04:05Z",
+                    "check": check_reference(), "attempt": 2, "result": "Passed", "author": "tester", "time": "2026-01-02T03:04:05Z",
                     "message": "why", "link": "https://ci.example/1",
                 }],
                 "announced": ["AwaitingCheck"], "suspended": [{ "target": "a/b", "revision": "r9", "behind": true }],

@@ -1,5 +1,6 @@
 //! The CustomResourceDefinitions on an API server.
 
+#![recursion_limit = "256"]
 #![cfg_attr(not(feature = "all-tests"), allow(dead_code, reason = "the tiers share helpers"))]
 
 mod bounds;

@@ -57,6 +57,11 @@ impl Triggers for CachedRelease {
                 targets_of_release(cache, &name, to);
             }
             wake_for_dependents(cache, old, new, to);
+            if old.rollout_state().map_or(&[][..], |it| &it.attempts)
+                != new.rollout_state().map_or(&[][..], |it| &it.attempts)
+            {
+                crate::rollout_check::wake(cache, &name, to);
+            }
         }
         if let Some(new) =
             new.filter(|new| old.is_none_or(|old| old.withdrawn_versions() != new.withdrawn_versions()))

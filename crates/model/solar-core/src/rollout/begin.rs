@@ -69,7 +69,9 @@ impl Request {
             if is_current && withdrawal(state, &self.revision).is_some() {
                 restart(state, now);
             }
-            return super::remnants::resume(state, &self.revision);
+            let before = state.withdrawn.clone();
+            super::remnants::resume(state, &self.revision);
+            return super::attempts::begin(state, &before, now);
         }
         let was_stable = |to: &&String| state.previous.as_ref() == Some(to) || state.earlier.contains(to);
         if let Some(to) = self.to.as_ref().filter(was_stable).filter(|_| self.action == Action::UndoNow) {
@@ -81,6 +83,12 @@ impl Request {
             restart(state, now);
             for revision in skipped.iter().rev().chain([&replaced]) {
                 withdraw(state, revision, None, BY_COMMAND, now);
+                // The history no longer says so.
+                state
+                    .withdrawn
+                    .iter_mut()
+                    .filter(|it| it.revision == *revision)
+                    .for_each(|it| it.was_stable = true);
             }
         }
         withdraw(state, &self.revision, self.to.clone(), BY_COMMAND, now);
@@ -126,7 +134,8 @@ pub(super) fn withdraw(
         earlier.to.clone_from(&to);
     }
     let cause = Some(condition::fit_text(cause, condition::MAX_NOTE));
-    state.withdrawn.insert(0, Withdrawal { revision: revision.to_owned(), to, cause, ..known });
+    let was_stable = known.was_stable || was_stable(state, revision);
+    state.withdrawn.insert(0, Withdrawal { revision: revision.to_owned(), to, cause, was_stable, ..known });
     state.withdrawn.truncate(MAX_WITHDRAWN);
     if revision == state.revision {
         restart(state, now);
@@ -159,6 +168,7 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         restore_time: old.restore_time,
         withdrawn: old.withdrawn,
         withdrawn_versions: old.withdrawn_versions,
+        attempts: old.attempts,
         passed: old.passed,
         replaced: old.replaced,
         last_request: old.last_request,

@@ -8,18 +8,19 @@ use super::advance::{Flow, Run};
 use super::members::Members;
 use super::stages::Stages;
 use crate::delivery::reasons::RolloutReason;
-use crate::naming::object::ObjectName;
+use crate::release::CachedRelease;
 use crate::rollout_check::{Open, reference, scope};
 use crate::store::cache::Cache;
 
 /// Returns for each stage the checks that `revision` has not passed: its own, and the grants' checks for its `members`.
 pub(crate) fn open_checks(
     cache: &Cache,
-    release: &ObjectName,
+    release: &CachedRelease,
     revision: &str,
     stages: &Stages,
     members: &[Members],
 ) -> Vec<Vec<Open>> {
+    let (release, state) = (&release.meta.name, release.rollout_state());
     let stored = super::find(cache, &super::name(release, revision));
     let of_stage = |(at, members): (usize, &Members)| {
         let own = stages.list[at].checks.iter().map(|name| (release.sibling(&**name), String::new()));
@@ -30,7 +31,7 @@ pub(crate) fn open_checks(
         let needed = needed
             .into_iter()
             .map(|(name, scope)| reference(&name, revision, stages.name_in_checks(at), scope));
-        needed.filter_map(|check| Open::of(cache, release, check)).collect()
+        needed.filter_map(|check| Open::of(cache, release, state, check)).collect()
     };
     members.iter().enumerate().map(of_stage).collect()
 }

@@ -16,6 +16,7 @@
 //! | `offline` | the Targets that were silent before a revision opened |
 //! | `advance`, `batches`, `soak`, `stalls` | the gates, and the next status |
 //! | `expedite` | whether an urgent revision skips its waits |
+//! | `attempts` | which results of checks count after `rollout resume` |
 //! | `checks` | how RolloutChecks gate the stages |
 //! | `roster` | the deliveries of a Release, for its counts and its gates |
 //! | `members`, `tally` | the Targets of a stage, and how they count |
@@ -25,6 +26,7 @@
 //! | `events` | events about a changed status |
 
 mod advance;
+pub mod attempts;
 mod batches;
 mod begin;
 pub mod blame;

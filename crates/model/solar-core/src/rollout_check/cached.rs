@@ -48,6 +48,7 @@ impl From<&api::RolloutCheck> for CachedCheck {
             stage,
             name,
             scope,
+            attempt,
             result,
             message,
             link,
@@ -61,6 +62,7 @@ impl From<&api::RolloutCheck> for CachedCheck {
                 name,
                 scope,
             },
+            attempt,
             result,
             author,
             time: check.metadata.creation_timestamp.clone(),
@@ -78,7 +80,7 @@ impl CachedObject for CachedCheck {
 }
 
 /// Adds `release`, and the Targets that hold it for a check.
-fn wake(cache: &Cache, release: &ObjectName, to: &mut Affected) {
+pub(crate) fn wake(cache: &Cache, release: &ObjectName, to: &mut Affected) {
     add(to, RELEASE, release);
     for reason in HoldReason::OF_CHECKS {
         cache.targets.by(&IndexKey::holds(reason, release)).for_each(|it| add(to, TARGET, &it.meta.name));

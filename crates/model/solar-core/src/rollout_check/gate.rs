@@ -3,7 +3,7 @@
 use std::fmt;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use solar_api::{CheckRecord, CheckReference, CheckResult, RolloutCheckSpec};
+use solar_api::{CheckRecord, CheckReference, CheckResult, RolloutCheckSpec, RolloutStatus};
 
 use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
@@ -11,7 +11,7 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
 use crate::reference_grant::CachedGrant;
 use crate::release::CachedRelease;
-use crate::rollout::Stages;
+use crate::rollout::{Stages, attempts};
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::targets::CachedTarget;
@@ -35,18 +35,25 @@ enum Standing {
 }
 
 impl Open {
-    /// Returns `None` if the latest result of `check` is `Passed`.
-    pub fn of(cache: &Cache, release: &ObjectName, check: CheckReference) -> Option<Self> {
+    /// Returns `None` if the result of `check` that counts in the `state` of the rollout is `Passed`.
+    pub fn of(
+        cache: &Cache,
+        release: &ObjectName,
+        state: Option<&RolloutStatus>,
+        check: CheckReference,
+    ) -> Option<Self> {
         // A failure counts in any scope, so that an earlier pass does not return with its scope.
         let counts = |it: &CheckRecord| {
             it.check == check || it.check.is_like(&check) && it.result == CheckResult::Failed
         };
         let results = cache.checks.by(&IndexKey::Release(release.clone())).filter(|it| counts(&it.record));
+        let mut results: Vec<_> = results.collect();
+        results.sort_by_key(|it| it.order());
         let is_unlisted =
             cache.unlisted_checks.iter().any(|it| it.as_deref().is_none_or(|it| it == check.namespace));
-        let standing = match results.max_by_key(|it| it.order()) {
-            Some(latest) if latest.record.result == CheckResult::Passed => return None,
-            Some(latest) => Standing::Failed(latest.record.message.clone()),
+        let standing = match attempts::decisive(state, results.iter().map(|it| &it.record)) {
+            Some(latest) if latest.result == CheckResult::Passed => return None,
+            Some(latest) => Standing::Failed(latest.message.clone()),
             None if is_unlisted => Standing::Unknown,
             None => Standing::NoResult,
         };
@@ -130,7 +137,8 @@ pub fn first_open(
     release: &ObjectName,
     needed: impl Iterator<Item = CheckReference>,
 ) -> Option<Open> {
-    needed.filter_map(|check| Open::of(cache, release, check)).min_by_key(|it| !it.has_failed())
+    let state = cache.releases.get(release).and_then(|it| it.rollout_state());
+    needed.filter_map(|check| Open::of(cache, release, state, check)).min_by_key(|it| !it.has_failed())
 }
 
 #[cfg(test)]
@@ -184,7 +192,8 @@ mod tests {
                 cache.insert(check(words, written));
             }
             let needed = reference(&ObjectName::new("fleet", "qa"), "r1", "prod", String::new());
-            let said = Open::of(&cache, &ObjectName::new("bakery", "cake"), needed).map(|it| it.to_string());
+            let said =
+                Open::of(&cache, &ObjectName::new("bakery", "cake"), None, needed).map(|it| it.to_string());
             let said = said.unwrap_or_default();
             assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{results:?}: {said}");
         }

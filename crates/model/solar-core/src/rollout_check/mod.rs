@@ -11,5 +11,6 @@ mod gate;
 mod records;
 
 pub use cached::CachedCheck;
+pub(crate) use cached::wake;
 pub use gate::{Open, first_open, of_target, reference, scope};
 pub use records::{Cleanup, cleanup, open_on_targets, records};

@@ -79,7 +79,10 @@ pub fn open_on_targets(cache: &Cache, release: &CachedRelease, now: Timestamp) -
     let held = HoldReason::OF_CHECKS.map(|reason| IndexKey::holds(reason, name));
     let held = held.iter().flat_map(|key| cache.targets.by(key).take(MAX_TARGETS));
     let needed: BTreeSet<_> = held.filter_map(needed).flatten().collect();
-    needed.into_iter().filter_map(|check| Some(Open::of(cache, name, check)?.check)).collect()
+    needed
+        .into_iter()
+        .filter_map(|check| Some(Open::of(cache, name, release.rollout_state(), check)?.check))
+        .collect()
 }
 
 fn content_id(cache: &Cache, release: &CachedRelease) -> Option<String> {

@@ -316,15 +316,16 @@ pack_fields! {
     api::ReleaseChanges { content, version, acceptance }
     api::LastChange { hash, initial, time }
     api::CheckReference { revision, stage, namespace, name, scope }
-    api::CheckRecord { check, result, author, time, message, link }
+    api::CheckRecord { check, attempt, result, author, time, message, link }
     api::ChartStatus { component, range, component_version, version, digest, last_lookup_time, withdrawn_versions }
     api::WithdrawnVersion { chart, version, resumed }
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
-        withdrawn, withdrawn_versions, passed, replaced, last_request, revisions, without_health, unproven, next, soak_pause_time,
-        soak_repeats, stalled_seconds, expedited, expedites, accepted_content, stall, fallbacks, open_time, first_open_time
+        withdrawn, withdrawn_versions, passed, replaced, last_request, revisions, without_health, unproven, inherited, next, soak_pause_time,
+        soak_repeats, stalled_seconds, expedited, expedites, accepted_content, stall, fallbacks, open_time, first_open_time, attempts
     }
+    api::Attempt { revision, number, start_time, keeps_passes }
     api::Fallback { stage, revision }
     api::SuspendedTarget { target, revision, behind }
     api::FirstTarget { target, silent }
@@ -332,7 +333,7 @@ pack_fields! {
     api::ExpediteRecord { entry, late }
     api::Expedite { revision, reason, time, by }
     api::StageRecord { name, phase, targets, failed, start_time, pass_time, without_health, first, unproven }
-    api::Withdrawal { revision, to, cause, blame, chart, origin }
+    api::Withdrawal { revision, to, cause, blame, chart, origin, was_stable }
     api::Blame { version, settings }
     api::PassedStages { revision, stages }
     api::RevisionCount { revision, targets, pending }

@@ -296,8 +296,8 @@ impl Roster {
             self.update_target(cache, release, stages, target);
         }
         let both = stages.zip(self.basis.content.as_deref());
-        let open =
-            both.map(|(stages, revision)| rollout::open_checks(cache, name, revision, stages, &self.stages));
+        let open = both
+            .map(|(stages, revision)| rollout::open_checks(cache, release, revision, stages, &self.stages));
         self.open_checks = open.unwrap_or_default();
     }
 

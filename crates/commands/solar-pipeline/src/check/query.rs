@@ -1,0 +1,183 @@
+//! Finds the comparison whose result a PromQL query returns. Without `bool`, it drops the bad samples and keeps the values of the others.
+//!
+//! This is no parser: the server judges the syntax, and other servers have their own additions to it.
+
+/// The functions that return the values of their argument, or a summary of them, and so hide what a comparison has dropped.
+const SUMMARIES: [&str; 7] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc"];
+const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
+/// The most parentheses that are looked into.
+const MAX_DEPTH: usize = 64;
+
+/// A part of an expression. Strings, comments, label matchers and ranges are left out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Token<'a> {
+    Word(&'a str),
+    /// The text between parentheses.
+    Group(&'a str),
+}
+
+impl Token<'_> {
+    fn is(&self, words: &[&str]) -> bool {
+        matches!(self, Self::Word(word) if words.iter().any(|it| it.eq_ignore_ascii_case(word)))
+    }
+}
+
+/// Returns the length of the string, comment, word, comparison or other character with which `text` begins.
+fn length(text: &str, first: char) -> usize {
+    let is_in_word = |it: char| it.is_alphanumeric() || "_:.".contains(it);
+    let end = match first {
+        '#' => text.find('\n'),
+        '"' | '\'' | '`' => {
+            let mut is_escaped = false;
+            let closes = |it: char| {
+                let closes = it == first && !is_escaped;
+                is_escaped = it == '\\' && !is_escaped && first != '`';
+                closes
+            };
+            text[1..].find(closes).map(|at| at + 2)
+        }
+        _ if is_in_word(first) => text.find(|it| !is_in_word(it)),
+        _ => {
+            Some(COMPARISONS.iter().find(|it| text.starts_with(**it)).map_or(first.len_utf8(), |it| it.len()))
+        }
+    };
+    end.unwrap_or(text.len())
+}
+
+/// Returns the tokens of `text` that no brackets enclose.
+fn tokens(text: &str) -> Vec<Token<'_>> {
+    let (mut tokens, mut at, mut depth, mut opened) = (Vec::new(), 0, 0_usize, 0);
+    while let Some(first) = text[at..].chars().next() {
+        let end = at + length(&text[at..], first);
+        match first {
+            '(' | '[' | '{' => {
+                if depth == 0 {
+                    opened = end;
+                }
+                depth += 1;
+            }
+            ')' if depth == 1 => {
+                tokens.push(Token::Group(&text[opened..at]));
+                depth = 0;
+            }
+            ')' | ']' | '}' => depth = depth.saturating_sub(1),
+            _ if depth > 0 || first.is_whitespace() || "#\"'`".contains(first) => {}
+            _ => tokens.push(Token::Word(&text[at..end])),
+        }
+        at = end;
+    }
+    tokens
+}
+
+/// Returns the argument if `tokens` are one call of the [`SUMMARIES`].
+fn summarized<'a>(tokens: &[Token<'a>]) -> Option<&'a str> {
+    let is_clause = |it: &Token<'_>| it.is(&["by", "without"]);
+    match tokens.split_first().filter(|(name, _)| name.is(&SUMMARIES))?.1 {
+        [Token::Group(argument)] => Some(argument),
+        [clause, Token::Group(_), Token::Group(argument)]
+        | [Token::Group(argument), clause, Token::Group(_)]
+            if is_clause(clause) =>
+        {
+            Some(argument)
+        }
+        _ => None,
+    }
+}
+
+/// Returns the comparisons whose results are the samples of `text`, each with whether it has `bool`.
+fn outermost(text: &str, sees_through_summaries: bool, depth: usize) -> Vec<(&str, bool)> {
+    let mut found = Vec::new();
+    for mut side in tokens(text).split(|it| it.is(&["or"])) {
+        while let [modifier, Token::Group(_), rest @ ..] = side
+            && modifier.is(&["on", "ignoring"])
+        {
+            side = rest;
+        }
+        // The right side of these only selects among the samples of the left one.
+        let values = side.split(|it| it.is(&["and", "unless"])).next().unwrap_or_default();
+        let inner = match (values.iter().rposition(|it| it.is(&COMPARISONS)).map(|at| &values[at..]), values)
+        {
+            (Some([Token::Word(operator), rest @ ..]), _) => {
+                found.push((*operator, rest.first().is_some_and(|it| it.is(&["bool"]))));
+                None
+            }
+            (_, [Token::Group(inner)]) => Some(*inner),
+            _ => summarized(values).filter(|_| sees_through_summaries),
+        };
+        if let Some(inner) = inner.filter(|_| depth < MAX_DEPTH) {
+            found.extend(outermost(inner, sees_through_summaries, depth + 1));
+        }
+    }
+    found
+}
+
+/// Refuses a query whose samples would be misread. One that `has_bounds` returns measurements, and any other 1 or 0.
+pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
+    // A summary of selected measurements is a measurement, too.
+    match outermost(query, !has_bounds, 0).into_iter().find(|(_, has_bool)| has_bounds || !has_bool) {
+        None => Ok(()),
+        Some((operator, _)) if has_bounds => Err(format!(
+            "--query compares with `{operator}`, so --below and --above would not see all measurements: remove that comparison"
+        )),
+        Some((operator, _)) => Err(format!(
+            "--query compares with `{operator}` without `bool`, which hides the samples that fail: remove the comparison, and give \
+             --below or --above"
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_comparison_that_decides_the_samples_needs_bool_and_excludes_bounds() {
+        // Whether it is accepted without bounds, and with them.
+        let (measures, filters, compares) = ([true, true], [false, false], [true, false]);
+        for (query, expected) in [
+            ("errors", measures),
+            ("errors < 0.01", filters),
+            ("errors<1e-2", filters),
+            ("0.01 >= errors", filters),
+            ("ready == 1", filters),
+            ("ready != boolean", filters),
+            ("a > on (pod) b", filters),
+            (" ((errors < 0.01)) # bool", filters),
+            ("errors # a (note\n <= 1", filters),
+            ("a < bool 1 == 1", filters),
+            ("(a < bool 1) != 0", filters),
+            ("a < 1 and b < bool 2", filters),
+            ("a < 1 UNLESS b", filters),
+            ("errors < 0.01 or vector(1)", filters),
+            ("a < bool 1 or on () (b < 2)", filters),
+            (r#"a{path="\\"} < 1"#, filters),
+            (r"a{path=~`\`} < 1", filters),
+            ("größe{a=')'} > 1", filters),
+            ("errors < bool 0.01", compares),
+            ("errors <BOOL(0.01)", compares),
+            ("errors < # why\n bool 1", compares),
+            ("a >= 0 < bool 0.5", compares),
+            ("(a >= 0) < bool 0.5", compares),
+            ("a < bool 1 and on () requests > 10", compares),
+            ("min(ready == 1)", [false, true]),
+            ("max by (pod) (errors < 1)", [false, true]),
+            ("sum(errors < 1) without (pod)", [false, true]),
+            ("min(ready == bool 1)", measures),
+            ("absent(errors > 0.01)", measures),
+            ("count(errors > 0) or vector(0)", measures),
+            ("errors / (requests > 0)", measures),
+            ("(a < bool 1) * (b < bool 1)", measures),
+            ("latency and requests > 10", measures),
+            (r#"a{code!="500", b=~"\"<"}"#, measures),
+            ("max_over_time((a > 0)[5m:1m]) # > 1", measures),
+            ("sum(", measures),
+            (") \"", measures),
+        ] {
+            assert_eq!(
+                [false, true].map(|has_bounds| validate(query, has_bounds).is_ok()),
+                expected,
+                "{query}"
+            );
+        }
+    }
+}
