@@ -3,6 +3,7 @@
 //! This crate is internal, so its items can change with any release.
 
 pub mod filters;
+mod repeated;
 pub mod write;
 mod yaml;
 
@@ -56,7 +57,11 @@ pub fn documents(text: &str) -> Result<Vec<Value>, ParseError> {
 
 fn read(text: &str, joined: Joined) -> Result<Vec<Value>, ParseError> {
     let is_json = text.trim_start().starts_with('{');
-    let json = is_json.then(|| serde_json::Deserializer::from_str(text).into_iter().collect());
+    let json: Option<Result<Vec<Value>, _>> =
+        is_json.then(|| serde_json::Deserializer::from_str(text).into_iter().collect());
+    if matches!(json, Some(Ok(_))) && joined != Joined::LastWins && text.contains(repeated::OWN_GROUP) {
+        repeated::check_json(text)?;
+    }
     let mut documents = json.and_then(Result::ok).map_or_else(|| yaml::documents(text, joined), Ok)?;
     documents.iter_mut().for_each(convert_numbers);
     Ok(documents)
@@ -78,7 +83,8 @@ pub fn objects(text: &str) -> Result<Vec<Value>, String> {
 }
 
 /// Like [`objects`], for a file that a person has written. Refuses two objects without `---` between them: the second would
-/// replace the first, and the lost object would then be deleted from the cluster.
+/// replace the first, and the lost object would then be deleted from the cluster. Also refuses any repeated key in
+/// one of the controller's objects.
 pub fn written_objects(text: &str) -> Result<Vec<Value>, String> {
     filters::check(text.as_bytes())?;
     read(text, Joined::Refused).map(flattened).map_err(sentence)
@@ -90,10 +96,10 @@ pub fn strict_objects(text: &str) -> Result<Vec<Value>, String> {
     read(text, Joined::RefusedAnywhere).map(flattened).map_err(sentence)
 }
 
-/// Refuses a forgotten `---` in a file that another program reads. All other faults are left to that program.
+/// Refuses what [`written_objects`] refuses beyond [`objects`], in a file that another program reads. All other faults are left to that program.
 pub fn check_separators(text: &str) -> Result<(), String> {
-    let may_repeat =
-        text.split("\n---").any(|it| it.lines().filter(|line| line.starts_with("kind:")).count() > 1);
+    let may_repeat = text.contains(repeated::OWN_GROUP)
+        || text.split("\n---").any(|it| it.lines().filter(|line| line.starts_with("kind:")).count() > 1);
     if may_repeat && documents(text).is_ok() { written_objects(text).map(drop) } else { Ok(()) }
 }
 

@@ -6,6 +6,8 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use kyaml::{Kind, Node, ParseError, Style};
 use serde_json::{Map, Number, Value};
 
+use crate::repeated::Maps;
+
 /// The maximum nesting of a manifest, as for objects from an API server.
 const MAX_DEPTH: usize = 128;
 /// The most bytes that the aliases of a document may stand for.
@@ -46,6 +48,7 @@ struct Reader {
     joined: Joined,
     anchors: HashMap<String, Value>,
     aliased: usize,
+    maps: Maps,
 }
 
 impl Reader {
@@ -74,6 +77,9 @@ impl Reader {
     /// The last entry for a key wins, even if it comes from `<<`.
     fn mapping(&mut self, node: &Node, depth: usize) -> Result<Map<String, Value>, ParseError> {
         let (mut fields, mut identity) = (Map::new(), Map::new());
+        if self.joined != Joined::LastWins {
+            self.maps.open();
+        }
         for (key, value) in node.pairs() {
             if key.tag != "!!merge" {
                 let name = text_of_key(self.value(key, depth)?);
@@ -87,6 +93,7 @@ impl Reader {
                         if identifies { "put a line `---` between two objects" } else { "join the two" };
                     return Err(error(key, &format!("`{name}` is set twice: {remedy}")));
                 }
+                self.maps.add(&name, value.as_str(), key.line);
                 fields.insert(name, value);
                 continue;
             }
@@ -101,6 +108,7 @@ impl Reader {
                 fields.extend(source);
             }
         }
+        self.maps.close()?;
         Ok(fields)
     }
 }
