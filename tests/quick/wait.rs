@@ -75,10 +75,15 @@ impl Pipeline {
     }
 
     pub async fn apply(&self) -> Which {
+        self.apply_with(Flags::default()).await.unwrap()
+    }
+
+    /// Applies with `--prune` and further `flags`.
+    pub async fn apply_with(&self, flags: Flags) -> Result<Which, apply::Failure> {
         let job = Job {
             client: &self.sim.client,
             set: &self.set,
-            flags: &Flags { prune: true, ..Flags::default() },
+            flags: &Flags { prune: true, ..flags },
             origin: &Origin::default(),
             push: &|_| Ok(()),
             say: &drop,
@@ -90,8 +95,8 @@ impl Pipeline {
             value,
             chart: None,
         });
-        match apply::store(&job, Ok(objects.collect())).await {
-            Ok(ApplySuccess::Applied(number)) => Which::Run(number),
+        match apply::store(&job, Ok(objects.collect())).await? {
+            ApplySuccess::Applied(number) => Ok(Which::Run(number)),
             other => panic!("{other:?}"),
         }
     }

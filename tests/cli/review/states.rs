@@ -367,3 +367,30 @@ fn another_address_of_the_charts_is_a_danger_but_another_name_of_their_registry_
     }
     plan(&repository, "--render --fail-on danger").is(0, &[]).lacks("DANGER");
 }
+
+#[test]
+fn a_label_that_is_renamed_together_with_its_override_is_a_danger() {
+    let overrides =
+        json!([{ "targetSelector": { "matchLabels": { "ring": "prod" } }, "values": { "db": "orders" } }]);
+    let Some(repository) = with_web(json!({ "rollout": stages(), "overrides": overrides })) else { return };
+    repository.replace("fleet/web.yaml", r#""ring":"prod""#, r#""tier":"prod""#);
+    for (labels, code, said) in [
+        (json!({ "tier": "prod" }), 1, "neither its old nor its new state on fleet/a, fleet/b"),
+        (json!({ "tier": "prod", "ring": "prod" }), 0, "No workload would change."),
+    ] {
+        for name in ["a", "b"] {
+            repository.write(&format!("fleet/targets/{name}.yaml"), target(name, labels.clone(), json!({})));
+        }
+        plan(&repository, "--render --fail-on danger").is(code, &[said]);
+    }
+}
+
+#[test]
+fn a_deleted_release_with_a_mark_against_pruning_stays() {
+    let Some(repository) = with_web(json!({})) else { return };
+    let marked = r#""metadata":{"annotations":{"kustomize.toolkit.fluxcd.io/prune":"disabled"},"#;
+    repository.replace("fleet/web.yaml", r#""metadata":{"#, marked);
+    repository.commit("Mark");
+    repository.output("rm", &["fleet/web.yaml"]);
+    plan(&repository, "").is(0, &["`apply` does not prune it"]);
+}

@@ -9,6 +9,7 @@ mod predictions;
 mod pushes;
 mod rebuild;
 mod recovery;
+mod review;
 mod totals;
 mod values;
 mod versions;

@@ -170,7 +170,7 @@ fn a_renamed_target_uninstalls_nothing_when_its_bindings_move() {
             object("Target", "fleet", "berlin", spec)
         };
         let renamed = [berlin(&["c-1"]), moved.clone()];
-        assert_eq!(changes(&sim, &renamed).await, ["blocked null c-1", "install null berlin"]);
+        assert_eq!(changes(&sim, &renamed).await, ["blocked null c-1"]);
         assert_eq!(
             changes(&sim, &[berlin(&[]), moved.clone()]).await,
             ["uninstall null c-1", "install null berlin"]

@@ -10,6 +10,7 @@ pub mod check;
 pub mod effect;
 pub mod fields;
 pub mod git;
+pub mod interim;
 mod orders;
 pub mod record;
 pub mod stamp;

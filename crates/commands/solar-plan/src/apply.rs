@@ -1,20 +1,45 @@
-//! What `kubectl apply` makes of a manifest and the stored object.
+//! What becomes of a manifest and the stored object: by `apply` for the member of a set, and otherwise by `kubectl apply`.
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use solar_api::names::LAST_APPLIED_ANNOTATION;
+use solar_build::Object;
+use solar_explain::escape;
+use solar_pipeline::apply::{Forecast, forecast};
 
 use super::manifests::Manifest;
 
 /// An object after a manifest was applied.
 pub(super) struct Applied {
     pub object: Value,
-    /// The nulls that client-side apply drops, unless the object is applied on the server.
-    pub lost_nulls: Vec<String>,
+    /// What will differ from the manifest, or is overwritten.
+    pub warnings: Vec<String>,
 }
 
-/// Replaces the spec of an object as a whole. Labels and annotations stay, unless an earlier `apply` has set them.
+/// Returns the object after `manifest` was applied, or why `apply` would refuse it.
 pub(super) fn apply(
+    manifest: &Manifest,
+    stored: Option<&Value>,
+    is_server_side: bool,
+    now: Timestamp,
+) -> Result<Applied, String> {
+    if let Some(stored) = stored {
+        let Manifest { file, object, chart, .. } = manifest.clone();
+        if let Some(Forecast { mut object, warnings }) =
+            forecast(Object { file, value: object, chart }, stored)?
+        {
+            if object["spec"] != stored["spec"] {
+                object["metadata"]["generation"] =
+                    (stored["metadata"]["generation"].as_i64().unwrap_or_default() + 1).into();
+            }
+            return Ok(Applied { object, warnings: warnings.iter().map(|it| escape::line(it)).collect() });
+        }
+    }
+    Ok(by_kubectl(manifest, stored, is_server_side, now))
+}
+
+/// Replaces the spec of an object as a whole. Labels and annotations stay, unless an earlier `kubectl apply` has set them.
+pub(super) fn by_kubectl(
     manifest: &Manifest,
     stored: Option<&Value>,
     is_server_side: bool,
@@ -61,7 +86,12 @@ pub(super) fn apply(
         metadata["generation"] = (metadata["generation"].as_i64().unwrap_or_default() + 1).into();
     }
     (object["metadata"], object["spec"]) = (metadata, spec);
-    Applied { object, lost_nulls }
+    let warning = |path: &String| {
+        format!(
+            "{kind} {name}: client-side `kubectl apply` drops the null at {path}: apply and plan with --server-side"
+        )
+    };
+    Applied { object, warnings: lost_nulls.iter().map(warning).collect() }
 }
 
 /// Removes the fields that client-side apply drops from `wanted`, and adds their paths to `dropped`. A null that is `stored`

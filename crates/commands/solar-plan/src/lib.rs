@@ -12,11 +12,13 @@ mod changes;
 mod defaults;
 mod displaced;
 mod folders;
+mod interim;
 mod manifests;
 mod moves;
 mod offline;
 mod own;
 mod print;
+mod pulls;
 pub mod render;
 mod report;
 mod request;
@@ -117,8 +119,11 @@ pub async fn against_cluster(
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
     report.dangers.extend(moves::danger(world.cache(), &before, &after));
+    report.dangers.extend(before.pulls.dangers(&after.pulls));
+    interim::describe(&world, &before, &after, &mut report);
     rollouts::describe(world.cache(), &before, &after, &mut report);
     defaults::describe(&before, &after, &mut report);
+    report.doubts.extend(before.unknown_pasts(&after));
     report.doubts.extend(manifests.iter().filter_map(|manifest| world.doubt(manifest)));
     if let Some(rendering) = &request.rendering {
         let access = render::Access { built, trusted, plain: world.plain_hosts() };

@@ -13,6 +13,17 @@ pub(super) struct Manifest {
     pub kind: &'static str,
     pub name: ObjectName,
     pub object: Value,
+    /// The chart of its folder.
+    pub chart: Option<solar_build::Chart>,
+}
+
+impl Manifest {
+    /// Returns the name in the reference `field` of its spec.
+    pub fn referred(&self, field: &str) -> Option<ObjectName> {
+        let reference = &self.object["spec"][field];
+        let text = |key: &str| reference[key].as_str().filter(|it| !it.is_empty());
+        Some(ObjectName::new(text("namespace").unwrap_or(&self.name.namespace), text("name")?))
+    }
 }
 
 /// Checks `objects`, and skips those of other kinds. `namespace` is that of objects that name none.
@@ -28,8 +39,9 @@ pub(super) fn of(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest>,
 /// Like [`of`], without a note.
 pub(super) fn pick(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest>, String> {
     let mut manifests = Vec::new();
-    for Object { file, value, .. } in objects {
-        manifests.extend(manifest(&file, value, namespace).map_err(|why| format!("{file}: {why}"))?);
+    for Object { file, value, chart } in objects {
+        let found = manifest(&file, value, namespace).map_err(|why| format!("{file}: {why}"))?;
+        manifests.extend(found.map(|it| Manifest { chart, ..it }));
     }
     Ok(manifests)
 }
@@ -39,5 +51,5 @@ fn manifest(file: &str, mut object: Value, namespace: &str) -> Result<Option<Man
     let own = check::own_kind(&object)?;
     let Some(kind) = check::EDITABLE.into_iter().find(|known| Some(*known) == own) else { return Ok(None) };
     let name = check::name_and_fields(kind, &object, namespace)?;
-    Ok(Some(Manifest { file: file.to_owned(), kind, name, object }))
+    Ok(Some(Manifest { file: file.to_owned(), kind, name, object, chart: None }))
 }

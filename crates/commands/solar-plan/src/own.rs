@@ -18,7 +18,7 @@ use solar_fleet::{Raw, Source};
 use solar_rollout::diff::{self, Difference, Settings};
 use solar_terminal::Terminal;
 
-use super::apply::apply;
+use super::apply::{Applied, apply};
 use super::manifests::Manifest;
 use super::{Format, Plan, Request};
 
@@ -73,7 +73,10 @@ pub(super) async fn show(
                 return Err(format!("{unlisted}. Nor in namespace {namespace}: {}", gap.describe(kind)));
             }
             let before = stored.get(&(*kind, name.clone()));
-            let after = apply(manifest, before, request.server_side, now).object;
+            let applied = apply(manifest, before, request.server_side, now);
+            let Applied { object: after, warnings: of_merge } =
+                applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?;
+            warnings.extend(of_merge);
             let [before, after] =
                 [before, Some(&after)].map(|it| it.map(|it| settings(kind, name, it)).transpose());
             let after = after.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.unwrap_or_default();

@@ -5,8 +5,10 @@
 
 mod api;
 mod difference;
+mod forecast;
 mod guard;
 mod history;
+mod interim;
 mod ledger;
 mod manifest;
 mod moves;
@@ -30,6 +32,7 @@ use solar_fleet::Problem;
 use tokio_util::sync::CancellationToken;
 
 use self::api::Discovery;
+pub use self::forecast::{Forecast, forecast};
 use self::guard::GuardDecision;
 use self::ledger::{Ledger, locked};
 use self::manifest::Manifest;
@@ -76,6 +79,9 @@ pub struct Flags {
     /// Change the address of the charts of connected clusters, each of which then needs `connect`
     #[arg(long)]
     pub allow_move: bool,
+    /// Change Targets although they would run neither the old nor the new state of a Release until their stage
+    #[arg(long)]
+    pub allow_mixed_state: bool,
     /// Whether the set's namespace only comes from the context.
     #[arg(skip)]
     pub is_namespace_implied: bool,

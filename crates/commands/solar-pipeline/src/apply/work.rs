@@ -74,14 +74,25 @@ impl<'a> Work<'a> {
             writes.chain(prunes).filter_map(|it| std::future::ready(it.err())).take(super::MAX_ERRORS + 1);
         errors.extend(failures.collect::<Vec<_>>().await);
         if errors.is_empty() && !job.flags.allow_move {
-            let edits = work.items.iter().map(|it| Edit {
-                key: &it.manifest.key,
-                before: it.stored,
-                after: it.step.after.as_ref(),
-            });
-            errors.extend(super::moves::refusal(job.client, &edits.collect::<Vec<_>>()).await);
+            errors.extend(super::moves::refusal(job.client, &work.edits()).await);
+        }
+        if errors.is_empty() && !job.flags.allow_mixed_state {
+            errors.extend(super::interim::refusals(job.client, &work.edits()).await);
         }
         if errors.is_empty() { Ok(work) } else { Err(errors) }
+    }
+
+    /// Returns the objects that are written or pruned.
+    fn edits(&self) -> Vec<Edit<'_>> {
+        let written = self.items.iter().filter(|it| it.step.after.is_some());
+        let written = written.map(|it| Edit {
+            key: &it.manifest.key,
+            before: it.stored,
+            after: it.step.after.as_ref(),
+        });
+        let pruned =
+            self.leftovers.iter().map(|it| Edit { key: &it.key, before: Some(&it.object), after: None });
+        written.chain(pruned).collect()
     }
 
     fn new_namespace(&self, name: &str) -> Option<&Item<'a>> {

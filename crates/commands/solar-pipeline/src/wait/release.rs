@@ -211,6 +211,21 @@ fn count(
     })
 }
 
+/// Returns a Profile or a ReleaseBinding of the commit that names `release`.
+fn referrer<'a>(view: &'a View<'_>, release: &ObjectName) -> Option<&'a Key> {
+    let cache = view.cache();
+    view.subject.objects.keys().find(|key| {
+        let named = match key.own_kind() {
+            Some("Profile") => cache.profiles.get(&key.object_name()).map(|it| (&it.meta, &it.release)),
+            Some("ReleaseBinding") => {
+                cache.release_bindings.get(&key.object_name()).map(|it| (&it.meta, &it.release))
+            }
+            _ => None,
+        };
+        named.is_some_and(|(meta, named)| !meta.terminating && named == release)
+    })
+}
+
 /// Returns the result of the Release `name`, unless the commit leaves it alone. `ways` are those that do not begin at a Target.
 pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, marks: &Marks) -> Option<Item> {
     let mut item = judge_stored(view, name, ways, marks)?;
@@ -246,6 +261,17 @@ fn judge_stored(view: &View<'_>, name: &ObjectName, ways: &Ways, marks: &Marks) 
         && marks.values().all(|it| it.standing == WorkloadProgress::Unrelated)
     {
         return None;
+    }
+    if !view.snapshot.has(&object) {
+        if let Some(key) = referrer(view, name) {
+            let why = format!("It does not exist: create it, or correct spec.releaseRef of {key}");
+            return Some(Item::from(WaitState::Failing(why)));
+        }
+        // Only a reference that is now corrected has led here.
+        let is_pruned = view.subject.objects.contains_key(&Key::own("Release", name));
+        if !is_pruned && marks.is_empty() && unseen == WaitState::Done {
+            return None;
+        }
     }
     let Some(release) = view.cache().releases.get(name).filter(|it| !it.meta.terminating) else {
         item.verdict = count(&mut item, marks, &BTreeMap::new(), false, false).and(unseen);

@@ -46,12 +46,6 @@ pub(super) struct Assumed {
     pub manifests: Vec<Manifest>,
 }
 
-pub(super) fn referred(own: &Manifest, field: &str) -> Option<ObjectName> {
-    let reference = &own.object["spec"][field];
-    let text = |key: &str| reference[key].as_str().filter(|it| !it.is_empty());
-    Some(ObjectName::new(text("namespace").unwrap_or(&own.name.namespace), text("name")?))
-}
-
 fn of_kind<'a>(manifests: &'a [Manifest], kind: &'a str) -> impl Iterator<Item = &'a Manifest> {
     manifests.iter().filter(move |it| it.kind == kind)
 }
@@ -69,7 +63,7 @@ pub(super) fn assumed(old: &[Manifest], new: &[Manifest]) -> Assumed {
     let users = if of_kind(old, "Target").next().is_some() { old } else { new };
     for user in of_kind(users, "Target").chain(of_kind(users, "RegistryBinding")) {
         for registry in
-            ["renderRegistryRef", "mirrorRef", "registryRef"].into_iter().filter_map(|it| referred(user, it))
+            ["renderRegistryRef", "mirrorRef", "registryRef"].into_iter().filter_map(|it| user.referred(it))
         {
             let namespace = &*user.name.namespace;
             if *registry.namespace != *namespace && is_left_to_others("ReferenceGrant", &registry) {
@@ -93,7 +87,7 @@ pub(super) fn assumed(old: &[Manifest], new: &[Manifest]) -> Assumed {
     let releases =
         of_kind(old, "Release").map(|it| (true, it)).chain(of_kind(new, "Release").map(|it| (false, it)));
     for (is_earlier, release) in releases {
-        let Some(version) = referred(release, "componentVersionRef") else { continue };
+        let Some(version) = release.referred("componentVersionRef") else { continue };
         let is_expected = is_earlier
             || components.contains_key(&release.name)
             || is_left_to_others("ComponentVersion", &version);
@@ -118,7 +112,7 @@ pub(super) fn assumed(old: &[Manifest], new: &[Manifest]) -> Assumed {
     let manifest = |((kind, name), spec): (Key, Value)| {
         let object =
             json!({ "apiVersion": format!("{}/{}", solar_api::GROUP, solar_api::VERSION), "spec": spec });
-        Manifest { file: "an assumed object".to_owned(), kind, name, object }
+        Manifest { file: "an assumed object".to_owned(), kind, name, object, chart: None }
     };
     Assumed { manifests: specs.into_iter().map(manifest).collect() }
 }

@@ -26,11 +26,12 @@ const DEFAULT_NAMESPACE: &str = "default";
 /// Compares the files with their earlier state.
 pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, String> {
     let namespace = request.namespace.unwrap_or(DEFAULT_NAMESPACE);
-    let States { old, new, live, warnings, doubts } =
+    let States { old, mut new, live, warnings, doubts } =
         interruptible(|cancel| States::read(request, cancel)).map_err(as_one_error)?;
     let [warnings, doubts] = [warnings, doubts].map(|all| all.iter().map(|it| escape::line(it)).collect());
     let mut report = Report { warnings, doubts, ..Report::default() };
     report.doubts.extend(admission::check(&old, &new, namespace).map_err(as_one_error)?);
+    report.warnings.extend(edits::keep_marked(&old, &mut new, namespace));
     report.warnings.extend(folders::renames(&old, &new, namespace));
     unknown::other_kinds(&old, &new, namespace, &mut report);
     let built = render::Built::of(old.iter().chain(&new));
@@ -72,6 +73,8 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
     report.dangers.extend(super::moves::danger(world.cache(), &before, &after));
+    report.dangers.extend(before.pulls.dangers(&after.pulls));
+    super::interim::describe(&world, &before, &after, &mut report);
     super::rollouts::describe(world.cache(), &before, &after, &mut report);
     super::defaults::describe(&before, &after, &mut report);
     report.doubts.extend(edits.with_other_chart.iter().filter_map(|it| world.doubt(it)));

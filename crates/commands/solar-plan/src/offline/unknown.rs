@@ -7,7 +7,6 @@ use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 
 use super::edits::Edits;
-use super::elsewhere::referred;
 use crate::FailOn;
 use crate::folders::name_of;
 use crate::manifests::Manifest;
@@ -41,11 +40,11 @@ fn doubt(edited: &Manifest, event: &str, outcomes: [&Installations; 2], all: &[M
     let is_known = |target: &ObjectName| outcomes.iter().any(|it| it.targets.contains_key(target));
     let lack = match *kind {
         "Release" if !is_bound(name) => "it is bound to no Target in the files".to_owned(),
-        "ReleaseBinding" if let Some(target) = referred(edited, "targetRef").filter(|it| !is_known(it)) => {
+        "ReleaseBinding" if let Some(target) = edited.referred("targetRef").filter(|it| !is_known(it)) => {
             format!("the files lack its Target {target}")
         }
         "Profile" | "ReleaseBinding"
-            if let Some(release) = referred(edited, "releaseRef").filter(|it| !is_bound(it)) =>
+            if let Some(release) = edited.referred("releaseRef").filter(|it| !is_bound(it)) =>
         {
             format!("the files lack its Release {release}, or the Targets of that")
         }

@@ -31,7 +31,7 @@ impl World {
         }
         for manifest @ Manifest { kind, name, .. } in manifests {
             // The next manifest replaces all labels and annotations.
-            let mut stored = super::apply(manifest, None, true, then).object;
+            let mut stored = crate::apply::by_kubectl(manifest, None, true, then).object;
             (stored["metadata"]["labels"], stored["metadata"]["annotations"]) = (json!({}), json!({}));
             world.replaced.insert((*kind, name.clone()), stored);
         }

@@ -2,6 +2,7 @@
 
 mod alike;
 mod assumed;
+mod mistakes;
 mod previews;
 mod untouched;
 
@@ -31,11 +32,14 @@ use solar_core::target_report::address;
 use solar_core::targets::CachedTarget;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
+use solar_pipeline::interim::{Revisions, content_of};
 
+pub(super) use self::mistakes::Mistake;
 use self::previews::{Installed, Past, Previewed};
 use self::untouched::Decisions;
 use super::apply::{Applied, apply};
 use super::manifests::Manifest;
+use super::pulls::Pulls;
 use super::workloads::{Charts, Workload, Workloads};
 
 /// The kinds that say which version a range stands for. Without them, a plan has doubts.
@@ -56,21 +60,6 @@ pub(super) struct World {
     pub looks_up: bool,
 }
 
-/// What may be wrong in a manifest, although it changes no workload.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Mistake {
-    /// No Registry serves the chart of a Release, so its Targets hold it.
-    Unserved(String),
-    Other(String),
-}
-
-impl Mistake {
-    pub(super) fn into_sentence(self) -> String {
-        let (Self::Unserved(sentence) | Self::Other(sentence)) = self;
-        sentence
-    }
-}
-
 /// Why the objects of the fleet are not known.
 pub(super) struct Unlisted {
     pub message: String,
@@ -82,7 +71,8 @@ pub(super) struct Unlisted {
 struct Objects {
     releases: BTreeMap<ObjectName, Arc<api::Release>>,
     profiles: BTreeMap<ObjectName, api::Profile>,
-    userdata: BTreeMap<ObjectName, JsonObject>,
+    userdata: BTreeMap<ObjectName, Arc<JsonObject>>,
+    revisions: Revisions,
     charts: Charts,
     /// The entrypoint of each ComponentVersion.
     entrypoints: BTreeMap<ObjectName, api::ResourceAccess>,
@@ -94,12 +84,14 @@ pub(super) struct Installations {
     pub releases: BTreeMap<ObjectName, Arc<api::Release>>,
     /// The content of each Release that has a version.
     pub revisions: BTreeMap<ObjectName, Arc<CachedRevision>>,
+    pub pulls: Pulls,
     /// Whether it comes from files, and counts as installed everywhere.
     pub is_assumed: bool,
 }
 
 pub(super) struct TargetOutcome {
     pub target: Arc<CachedTarget>,
+    pub userdata: Arc<JsonObject>,
     /// Where its bootstrap charts are pushed, if it has a Registry.
     pub address: Option<String>,
     /// The Releases that its bindings name.
@@ -142,8 +134,9 @@ impl Objects {
             }
             "Profile" => self.profiles.extend(raw.parse().map(|it| (raw.name(), it))),
             "Target" if let Ok(api::Target { spec, .. }) = raw.parse() => {
-                self.userdata.insert(raw.name(), spec.userdata.unwrap_or_default());
+                self.userdata.insert(raw.name(), spec.userdata.unwrap_or_default().into());
             }
+            "ReleaseRevision" => self.revisions.extend(raw.parse().map(|it| (raw.name(), content_of(&it)))),
             "ComponentVersion" if let Ok(api::ComponentVersion { mut spec, .. }) = raw.parse() => {
                 self.entrypoints
                     .extend(spec.resources.remove(&spec.entrypoint.resource_name).map(|it| (raw.name(), it)));
@@ -203,10 +196,14 @@ impl World {
     }
 
     pub(super) fn userdata(&self, target: &ObjectName) -> Option<&JsonObject> {
-        self.objects.userdata.get(target)
+        self.objects.userdata.get(target).map(AsRef::as_ref)
     }
 
-    /// Applies `manifests`, and returns a warning for each null that client-side apply drops.
+    pub(super) fn stored_revisions(&self) -> &Revisions {
+        &self.objects.revisions
+    }
+
+    /// Applies `manifests`, and returns the warnings of their merges.
     pub(super) fn apply_all(
         &mut self,
         manifests: &[Manifest],
@@ -216,14 +213,12 @@ impl World {
         let mut warnings = Vec::new();
         for manifest @ Manifest { file, kind, name, .. } in manifests {
             let applied = self.apply(manifest, is_server_side, now);
-            warnings.extend(applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.iter().map(|path| {
-                format!("{kind} {name}: client-side `kubectl apply` drops the null at {path}: apply and plan with --server-side")
-            }));
+            warnings.extend(applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?);
         }
         Ok(warnings)
     }
 
-    /// Applies a manifest, and returns the nulls that client-side apply drops from it.
+    /// Applies a manifest, and returns the warnings of its merge.
     fn apply(
         &mut self,
         manifest: &Manifest,
@@ -232,7 +227,7 @@ impl World {
     ) -> Result<Vec<String>, String> {
         let Manifest { kind, name, .. } = manifest;
         let stored = self.replaced.get(&(*kind, name.clone()));
-        let Applied { object, lost_nulls } = apply(manifest, stored, is_server_side, now);
+        let Applied { object, warnings } = apply(manifest, stored, is_server_side, now)?;
         let raw = Raw::from_json(&object.to_string()).map_err(|error| error.to_string())?;
         let earlier =
             self.snapshot.cache.release_bindings.get(name).cloned().filter(|_| *kind == "ReleaseBinding");
@@ -251,7 +246,7 @@ impl World {
         let release = self.objects.releases.get(name).filter(|_| *kind == "Release");
         release.and_then(|it| it.spec.rollout.as_ref()).map(Stages::parse).transpose()?;
         release.map(|it| solar_build::check::check_shorthand(name, &it.spec)).transpose()?;
-        Ok(lost_nulls)
+        Ok(warnings)
     }
 
     /// Does the work of the Releases and Profiles, and returns what each Target installs then.
@@ -294,8 +289,9 @@ impl World {
         self.earlier.get_or_insert_with(|| Decisions::of(cache, &previews));
         for Previewed { target, preview, model, taken } in previews {
             let name = target.meta.name.clone();
+            let userdata = objects.userdata.get(&name).cloned().unwrap_or_default();
             if let Installed::ToBeAssumed(all) = &mut self.installed {
-                let userdata = objects.userdata.get(&name).cloned().unwrap_or_default();
+                let userdata = userdata.clone();
                 all.insert(
                     name.clone(),
                     Past { target: target.clone(), userdata, preview: preview.clone(), model },
@@ -324,6 +320,7 @@ impl World {
                 name,
                 TargetOutcome {
                     target,
+                    userdata,
                     address,
                     bound,
                     revisions,
@@ -341,6 +338,7 @@ impl World {
             targets,
             releases: objects.releases.clone(),
             revisions: self.revisions(),
+            pulls: Pulls::of(cache),
             is_assumed: false,
         }
     }
@@ -399,57 +397,6 @@ impl World {
     pub(super) fn weak_grants(&self) -> Vec<String> {
         reference_grant::warnings(&self.snapshot.cache)
     }
-
-    /// Returns what may be a mistake in a manifest, although it changes no workload.
-    pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Installations) -> Vec<Mistake> {
-        let selector = solar_explain::releases::empty_selector(self.cache(), manifest.kind, &manifest.name);
-        selector.map(Mistake::Other).into_iter().chain(self.misses(manifest, outcome)).collect()
-    }
-
-    /// Returns why a manifest reaches fewer Targets or stages than it seems to.
-    fn misses(&self, manifest: &Manifest, outcome: &Installations) -> Vec<Mistake> {
-        let Manifest { kind, name, .. } = manifest;
-        if *kind == "Profile" {
-            let stuck = self.snapshot.cache.profiles.get(name).filter(|profile| !profile::unbinds(profile));
-            let ready =
-                stuck.and_then(|it| it.status.get().conditions.into_iter().find(|it| it.type_ == "Ready"));
-            return ready
-                .iter()
-                .map(|ready| Mistake::Other(format!("Profile {name}: {}", ready.message)))
-                .collect();
-        }
-        let Some(release) = outcome.releases.get(name).filter(|_| *kind == "Release") else {
-            return Vec::new();
-        };
-        let cached = self.snapshot.cache.releases.get(name);
-        if let Some(problem) = cached.and_then(|it| super::shorthand::mistake(&self.snapshot.cache, it)) {
-            return vec![Mistake::Other(format!("Release {name}: {problem}"))];
-        }
-        let chart = release.spec.chart.as_ref();
-        if let Some(problem) = chart.and_then(|it| super::shorthand::unserved(&self.snapshot.cache, name, it))
-        {
-            return vec![Mistake::Unserved(problem)];
-        }
-        let accepts = |it: &&TargetOutcome| it.wanted.iter().any(|it| it.release == *name);
-        let labels: Vec<_> = outcome.targets.values().filter(accepts).map(|it| &it.target.labels).collect();
-        if labels.is_empty() {
-            return vec![Mistake::Other(format!(
-                "no Target would install Release {name}: check its spec.targetSelector or its bindings, and the labels of the Targets"
-            ))];
-        }
-        let Some(Ok(stages)) = release.spec.rollout.as_ref().map(Stages::parse) else { return Vec::new() };
-        stages
-            .empty(labels.into_iter())
-            .into_iter()
-            .map(|stage| {
-                format!(
-                    "stage {stage} of Release {name} has no Target. A rollout skips such a stage, but stalls if it has lost \
-                     its Targets or has minTargets above 0, which `defaults: Safe` gives to a stage with a selector"
-                )
-            })
-            .map(Mistake::Other)
-            .collect()
-    }
 }
 
 /// The controller remembers which Targets an edited binding has left. Here, only the holds in their statuses show that.
@@ -489,8 +436,19 @@ fn bind(cache: &mut Cache, target: &ObjectName, step: BindingStep, now: Timestam
 impl Installations {
     /// Returns what the cluster of a later `target` has in this outcome.
     pub(super) fn earlier(&self, target: &CachedTarget) -> Option<&TargetOutcome> {
-        let former = target.former_names.iter().rev().filter(|_| self.is_assumed);
+        let former = target.former_names.iter().rev();
         [&target.meta.name].into_iter().chain(former).find_map(|name| self.targets.get(name))
+    }
+
+    /// Returns a doubt for each renamed Target of `later` whose earlier Targets are all gone.
+    pub(super) fn unknown_pasts(&self, later: &Self) -> Vec<String> {
+        let renamed = later.targets.iter().filter(|(_, it)| !it.target.former_names.is_empty());
+        let unknown = renamed.filter(|(_, it)| self.earlier(&it.target).is_none());
+        unknown
+            .map(|(name, _)| {
+                format!("no Target has one of the formerNames of Target {name}, so it is not known what its cluster runs and may lose")
+            })
+            .collect()
     }
 
     /// Returns a warning for each Release that gains or loses `spec.defaults`, which looks harmless in a diff.

@@ -30,7 +30,7 @@ pub(super) enum Installed {
 /// A Target in an earlier outcome.
 pub(super) struct Past {
     pub target: Arc<CachedTarget>,
-    pub userdata: JsonObject,
+    pub userdata: Arc<JsonObject>,
     pub preview: Arc<Preview>,
     /// The Target for which that preview was made.
     pub model: ObjectName,

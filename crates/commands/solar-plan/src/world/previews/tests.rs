@@ -164,7 +164,7 @@ fn keys() -> Vec<(Key, usize)> {
 fn manifest((&(kind, namespace, name), object): (&Key, &Value)) -> Manifest {
     let mut object = object.clone();
     object["apiVersion"] = format!("{}/{}", solar_api::GROUP, solar_api::VERSION).into();
-    Manifest { file: name.to_owned(), kind, name: ObjectName::new(namespace, name), object }
+    Manifest { file: name.to_owned(), kind, name: ObjectName::new(namespace, name), object, chart: None }
 }
 
 fn then() -> Timestamp {
