@@ -91,6 +91,26 @@ fn a_folder_without_encrypted_secrets_keeps_its_version_and_its_values() {
 }
 
 #[test]
+fn a_secret_may_share_its_file_with_plain_objects() {
+    let Some((team, key)) = Team::new().zip(Key::new()) else { return };
+    let documents = [secret("db", "a: sesame"), config_map("map", "a: same")].join("\n---\n");
+    team.write("app/db.yaml", key.encrypt_as("yaml", &["--encrypted-regex=^stringData$"], &documents));
+    team.write("app/other.yaml", config_map("other", "b: same"));
+    team.name("app", "app", with_key());
+    for has_kustomization in [false, true] {
+        if has_kustomization {
+            team.write("app/kustomization.yaml", "resources: [db.yaml, other.yaml]");
+        }
+        let values = json!({ "solar": { "namespace": "flux", "source": "app" } });
+        let objects = team.render(&team.build().0[0], &values).unwrap();
+        let map = objects.iter().find(|it| it["metadata"]["name"] == "map").unwrap();
+        assert_eq!((&map["data"], map.get("sops")), (&json!({ "a": "same" }), None));
+        let secrets: Vec<_> = objects.iter().filter_map(encrypted_secret).collect();
+        assert!(secrets.len() == 1 && secrets[0]["sops"]["mac"].is_string(), "{secrets:?}");
+    }
+}
+
+#[test]
 fn what_flux_would_not_decrypt_or_would_print_is_refused_with_its_file_and_field() {
     let Some((team, key)) = Team::new().zip(Key::new()) else { return };
     let plain = secret("db", "password: sesame, user: sesame");
@@ -127,7 +147,7 @@ fn what_flux_would_not_decrypt_or_would_print_is_refused_with_its_file_and_field
             "map",
             key.encrypt(&config_map("db", "a: sesame")),
             String::new(),
-            "db.yaml: ConfigMap db: data.a is encrypted",
+            "db.yaml: ConfigMap db: data.a is encrypted with SOPS, which solar-controller only supports",
         ),
         (
             "cut",
@@ -145,7 +165,7 @@ fn what_flux_would_not_decrypt_or_would_print_is_refused_with_its_file_and_field
             "envs",
             key.encrypt_as("dotenv", &[], "A=sesame\n"),
             "secretGenerator: [{name: a, envs: [db.yaml]}]".to_owned(),
-            "secretGenerator: envs/db.yaml: it is",
+            "secretGenerator: envs/db.yaml: it is encrypted with SOPS, which solar-controller does not support",
         ),
         (
             "generated",

@@ -182,6 +182,9 @@ fn resources(
     let mut resources = Resources::new();
     for ((file, mut object), is_encrypted) in found.into_iter().zip(are_encrypted) {
         let name = format!("{file}: {}", objects::title(&object));
+        if !is_encrypted {
+            sops::remove_metadata(&mut object);
+        }
         let mut doubts = annotations::translate(&mut object);
         doubts.extend(variables.doubt(&object));
         if is_encrypted {

@@ -76,7 +76,7 @@ pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, St
         .map_err(|why| format!("in the output of kustomize, {why}"))
 }
 
-/// An encrypted file in a place where Flux can decrypt it.
+/// An encrypted file in a place from which a chart can deliver it.
 struct Encrypted {
     /// The kustomization and its field.
     place: String,

@@ -14,8 +14,8 @@ const ENTRIES: [&str; 2] = ["data", "stringData"];
 /// The API group of sops-secrets-operator, which decrypts its own kind.
 const OPERATOR: &str = "isindir.github.com/";
 
-pub(crate) const REFUSAL: &str = "it is encrypted with SOPS, but Flux only decrypts a Secret among the manifests of a workload, or the \
-                       `files` of a secretGenerator: move it there";
+pub(crate) const REFUSAL: &str = "it is encrypted with SOPS, which solar-controller does not support in this place. It only delivers an \
+                                  encrypted Secret among the manifests of a workload, or in the `files` of a secretGenerator: move it there";
 pub(crate) const NO_KEY: &str =
     "it is encrypted with SOPS: name the Secret with the key in spec.decryption.secretRef.name";
 const AGAIN: &str = "encrypt the file with --encrypted-regex '^(data|stringData)$'";
@@ -29,7 +29,7 @@ pub(crate) fn is_encrypted(text: &str) -> bool {
     text.split("\n---").any(|it| has_checksum(it) && !(it.contains(OPERATOR) && it.contains("SopsSecret")))
 }
 
-/// Refuses an encrypted file in a place where nothing decrypts it.
+/// Refuses an encrypted file in a place from which no chart delivers it. Flux itself also decrypts `envs`, patches and other kinds.
 pub(crate) fn check_text(bytes: &[u8]) -> Result<(), String> {
     if is_encrypted(&String::from_utf8_lossy(bytes)) { Err(REFUSAL.to_owned()) } else { Ok(()) }
 }
@@ -38,7 +38,7 @@ fn is_of_operator(object: &Value) -> bool {
     object["kind"] == "SopsSecret" && object["apiVersion"].as_str().is_some_and(|it| it.starts_with(OPERATOR))
 }
 
-/// Refuses a document with the metadata of SOPS in a place where nothing decrypts it.
+/// Refuses a document with the metadata of SOPS in such a place.
 pub(crate) fn check(document: &Value) -> Result<(), String> {
     let metadata = &document["sops"];
     let is_object = document["apiVersion"].is_string() && document["kind"].is_string();
@@ -118,11 +118,17 @@ pub(crate) fn examine(object: &Value, has_key: bool) -> Result<bool, String> {
     let mut others = object.as_object().into_iter().flatten().filter(|(field, _)| !may_be_encrypted(field));
     if let Some(path) = others.find_map(|(field, it)| Some(format!("{field}{}", first_ciphertext(it)?))) {
         return Err(format!(
-            "{path} is encrypted with SOPS, but Flux only decrypts the data of a Secret: keep it in one, and {AGAIN}"
+            "{path} is encrypted with SOPS, which solar-controller only supports for the data of a Secret: keep it in one, and \
+             {AGAIN}"
         ));
     }
     if !is_secret {
-        return check(object).map(|()| false);
+        // A document that only shares its file with a Secret has the checksum, but nothing to decrypt.
+        return if first_ciphertext(&object["sops"]["mac"]).is_some() {
+            Ok(false)
+        } else {
+            check(object).map(|()| false)
+        };
     }
     let metadata = &object["sops"];
     let has_metadata = metadata["mac"].as_str().is_some_and(|it| it.starts_with(CIPHERTEXT));
@@ -138,7 +144,8 @@ pub(crate) fn examine(object: &Value, has_key: bool) -> Result<bool, String> {
                 "is no text, and Flux would print it in its logs: put it in quotes, and encrypt the file again".to_owned()
             }
             (Entry::Plain | Entry::File | Entry::Stray, true) | (Entry::Plain, false) => format!(
-                "is not encrypted like the rest, so the chart would publish it: move it to a Secret of its own, or {AGAIN}"
+                "is not encrypted like the rest. solar-controller refuses that, because the chart would publish it: move it to a Secret of \
+                 its own, or {AGAIN}"
             ),
             (Entry::Text | Entry::Other | Entry::Stray, false) => format!(
                 "is encrypted, but sops.mac is missing, so Flux would apply the ciphertext: write a whole Secret, and {AGAIN}"
@@ -151,6 +158,16 @@ pub(crate) fn examine(object: &Value, has_key: bool) -> Result<bool, String> {
         false => Ok(false),
         true if !has_key => Err(NO_KEY.to_owned()),
         true => check_settings(object).map(|()| true),
+    }
+}
+
+/// Removes the metadata of SOPS from an `object` that has passed [`examine`] as plain. SOPS adds it to each document of a file, also
+/// to a Deployment beside a Secret. The cluster would refuse the field.
+pub(crate) fn remove_metadata(object: &mut Value) {
+    if check(object).is_err()
+        && let Some(fields) = object.as_object_mut()
+    {
+        fields.remove("sops");
     }
 }
 
@@ -196,7 +213,7 @@ fn check_settings(secret: &Value) -> Result<(), String> {
 
 /// Refuses ciphertext that kustomize has taken away from its place in the `written` documents. Its key and its name are bound to it.
 pub(crate) fn check_places(secret: &Value, written: &Found) -> Result<(), String> {
-    for (field, key, value) in entries(secret) {
+    for (field, key, value) in entries(secret).filter(|(.., it)| first_ciphertext(it).is_some()) {
         let is_in_place = |it: &Value| it[field][key] == *value && it["sops"]["mac"] == secret["sops"]["mac"];
         let origin = written.iter().find(|(_, it)| entries(it).any(|(.., other)| other == value));
         if let Some((file, _)) = origin.filter(|_| !written.iter().any(|(_, it)| is_in_place(it))) {
@@ -259,6 +276,7 @@ mod tests {
             (generated(json!({ "a.yaml": whole })), false, "plain"),
             (generated(json!({ "a": file("sesame") })), true, "plain"),
             (json!({ "apiVersion": "isindir.github.com/v1alpha3", "kind": "SopsSecret" }), false, "plain"),
+            (json!({ "kind": "Service", "stringData": null }), true, "plain"),
             (json!({}), false, "it is encrypted with SOPS: name the Secret"),
             (json!({ "sops": null }), false, "stringData.password is encrypted, but sops.mac is missing"),
             (json!({ "sops": {}, "stringData": null }), true, "sops.mac is missing"),
