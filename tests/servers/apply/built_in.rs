@@ -57,7 +57,7 @@ fn a_field_that_leaves_a_container_in_git_goes_whoever_has_applied_it_and_a_patc
 
         team.apply("--overwrite").gives(0, &["0.env was changed outside git"]).omits("imagePullPolicy");
         assert_eq!(container(&team).get("env"), None, "{name}");
-        team.apply("--overwrite").gives(0, &["1 unchanged"]).omits("warning").writes_nothing();
+        team.apply("--overwrite").gives(0, &["1 unchanged"]).omits("differs").writes_nothing();
     }
 }
 
@@ -72,8 +72,8 @@ fn what_the_server_has_filled_in_or_rewritten_is_no_change_of_an_adopted_object(
     write_web(&team, &format!("{PROBE} tty: false, resources: {{limits: {{cpu: '0.5'}}}},"));
     team.kubectl("apply -f fleet");
     write(&team, "Secret", "shorter", "stringData: {a: b}");
-    team.merge().gives(0, &["shorter changed", "1 changed, 4 adopted"]).omits("warning");
-    team.apply("--overwrite").gives(0, &["5 unchanged"]).omits("warning");
+    team.merge().gives(0, &["shorter changed", "1 changed, 4 adopted"]).omits("differs");
+    team.apply("--overwrite").gives(0, &["5 unchanged"]).omits("differs");
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_finalizer_that_leaves_git_goes_and_that_of_a_controller_stays() {
     team.merge().gives(0, &["1 adopted"]);
     team.kubectl(r#"patch configmap map --type=json -p [{"op":"add","path":"/metadata/finalizers/-","value":"b.test/own"}]"#);
     write(&team, "ConfigMap", "map", "");
-    team.merge().gives(0, &["1 changed"]).omits("warning");
+    team.merge().gives(0, &["1 changed"]).omits("differs");
     assert_eq!(team.get("ConfigMap", "map")["metadata"]["finalizers"], json!(["b.test/own"]));
 }
 
