@@ -39,7 +39,9 @@ fn a_field_that_leaves_a_container_in_git_goes_whoever_has_applied_it_and_a_patc
         let team = Team::join(first.cluster.clone(), name).unwrap();
         team.also_permit("deployments");
         write_web(&team, &format!("{PROBE} {ARGS} workingDir: /a,"));
-        kubectl.into_iter().for_each(|it| team.kubectl(&format!("{it} -f fleet")));
+        if let Some(verb) = kubectl {
+            team.kubectl(&format!("{verb} -f fleet"));
+        }
         // The first field already goes with the adoption.
         write_web(&team, &format!("{PROBE} {ARGS}"));
         team.merge().gives(0, &[if kubectl.is_some() { "1 changed" } else { "1 created" }]);
