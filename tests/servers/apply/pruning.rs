@@ -151,7 +151,7 @@ fn a_mark_of_another_tool_keeps_an_object_until_it_is_removed() {
     team.release("web", "");
     team.merge().gives(0, &[]);
     let mark = |value: &str| {
-        team.patch("web", &format!("metadata: {{labels: {{kustomize.toolkit.fluxcd.io/prune: {value}}}}}"))
+        team.patch("web", &format!("metadata: {{labels: {{kustomize.toolkit.fluxcd.io/prune: {value}}}}}"));
     };
     mark("disabled");
     team.remove("web");
