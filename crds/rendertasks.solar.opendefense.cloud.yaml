@@ -99,6 +99,13 @@ spec:
                             maxLength: 32768
                             nullable: true
                             type: string
+                          registryUid:
+                            description: >-
+                              The uid of that Target's Registry object. It tells the management clusters
+                              apart, even if the Target is gone.
+                            maxLength: 128
+                            nullable: true
+                            type: string
                           replaced:
                             description: The ids of the last writers before it, the oldest first.
                             items:

@@ -37,6 +37,8 @@ pub struct Git {
     is_synced: bool,
     /// It does nothing before this time.
     paused_until: Option<Instant>,
+    /// It applies no object with this name or namespace before this time.
+    late: Option<(&'static str, Instant)>,
 }
 
 impl Git {
@@ -75,6 +77,11 @@ impl Git {
         self.paused_until = Some(Instant::now() + Duration::from_secs(seconds));
     }
 
+    /// Keeps back the objects that have this `name`, or lie in that namespace.
+    pub fn delay(&mut self, name: &'static str, seconds: u64) {
+        self.late = Some((name, Instant::now() + Duration::from_secs(seconds)));
+    }
+
     /// Returns whether the management cluster has what is in git.
     pub fn is_applied(&self) -> bool {
         self.is_applied
@@ -98,7 +105,11 @@ impl Git {
         let mut changes: Vec<_> = applied.chain(pruned.map(|(key, _)| (key, None))).collect();
         // An object that is being deleted can only be created again once it is gone.
         let awaits_deletion = live.iter().any(|(key, it)| self.files.contains_key(key) && is_deleted(it));
-        self.is_applied = changes.len() <= budget;
+        let all = changes.len();
+        if let Some((late, _)) = self.late.filter(|(_, until)| Instant::now() < *until) {
+            changes.retain(|([_, namespace, name], _)| namespace != late && name != late);
+        }
+        self.is_applied = changes.len() == all && all <= budget;
         rng.shuffle(&mut changes);
         for (key, file) in changes.into_iter().take(budget) {
             match file {

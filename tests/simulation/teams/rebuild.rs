@@ -1,5 +1,5 @@
 //! The story of a rebuild. People pause and undo changes and suspend a cluster, none of which is in git. Then the management cluster is
-//! lost, and git is applied to a new one in any order, while the controller is killed.
+//! lost, and git is applied to a new one in any order, while the controller is killed. A Target may come long after the rest.
 //!
 //! The promises: no workload changes until a person acts, each difference shows as a hold, what runs everywhere needs no approval, and
 //! all other content does.
@@ -15,6 +15,9 @@ use super::judge::{DELAY, PromisesKept, commit};
 use super::site::{News, Site};
 use super::world::World;
 use crate::person;
+
+/// The seconds by which a Target may come after the others.
+const LATE: u64 = 400;
 
 /// What happens next.
 #[derive(Clone, Copy, Default)]
@@ -83,6 +86,10 @@ impl World {
                 self.rebuild_mut().frozen = Some(running.collect());
                 self.lose_management_cluster();
                 self.note("the management cluster is rebuilt from git");
+                if let Some(site) = self.rng.choice(SITES).filter(|_| self.rng.bool()) {
+                    self.note(format!("{site} is applied later"));
+                    self.git.delay(site, LATE);
+                }
                 Act::Disturb
             }
             Act::Disturb => {
@@ -93,7 +100,7 @@ impl World {
                 Act::Look
             }
             Act::Look => {
-                self.pass(4 * DELAY).await;
+                self.pass(LATE + 4 * DELAY).await;
                 let frozen = self.rebuild_mut().frozen.take().unwrap();
                 self.require(self.differences_are_held(&frozen));
                 self.decide_about_holds().await;

@@ -158,6 +158,9 @@ impl World {
 
     /// A person runs `recover` twice, and does not let it wait. The second run can delete the charts from after the snapshot.
     async fn recover(&mut self) {
+        if self.is_down {
+            self.restart();
+        }
         let options = Options { timeout: Duration::ZERO, keep_bootstraps: Some(0), ..recover::defaults() };
         for _ in 0..2 {
             let said = recover::run(&self.sim, "here", &options).await.1;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use solar_api::names::ACCEPT_RESTORE_ANNOTATION;
 use solar_controller::cli::dev::clusters;
 use test_support::fleet::{command, counts, edit, fleet, join, reason, release, replicas, stages};
-use test_support::scene::{HERE, pass};
+use test_support::scene::{HERE, object, pass};
 use test_support::{Simulation, on_paused_time};
 
 use crate::stories::restore::{backup, restore};
@@ -25,6 +25,11 @@ async fn staged() -> Simulation {
 
 /// Applies the manifests to a new management cluster, the Release half a minute before the Targets.
 async fn rebuilt(old: Simulation) -> Simulation {
+    rebuilt_without(old, |_| false).await.0
+}
+
+/// The same, but returns the manifests that are `late` instead of applying them.
+async fn rebuilt_without(old: Simulation, late: fn(&Value) -> bool) -> (Simulation, Vec<Value>) {
     let kinds = ["Component", "ComponentVersion", "Registry", "Release", "ReleaseBinding", "Target"];
     let mut git = backup(&old, &kinds, false);
     for object in git.iter_mut().flatten() {
@@ -33,11 +38,21 @@ async fn rebuilt(old: Simulation) -> Simulation {
             rollout.retain(|field, _| field != "paused" && field != "approvals");
         }
     }
+    let rest = git.iter_mut().flat_map(|objects| objects.extract_if(.., |it| late(it))).collect();
     let sim = restore(git, old, Duration::from_secs(15)).await;
     let client = sim.server.client_for("clusters", "fleet");
     #[allow(clippy::disallowed_methods, reason = "the runtime of the test ends them")]
     tokio::spawn(clusters::simulate(client, sim.store.clone(), sim.running.app.clock));
-    sim
+    (sim, rest)
+}
+
+/// Applies `objects` long after the rebuild.
+async fn apply_late(sim: &Simulation, objects: Vec<Value>) {
+    pass(3 * SETTLED).await;
+    for object in objects {
+        sim.server.install(object).unwrap();
+    }
+    pass(SETTLED).await;
 }
 
 /// Returns the Targets that hold the Release, and say how it differs.
@@ -114,5 +129,69 @@ fn a_target_that_is_created_again_on_a_living_management_cluster_holds_nothing()
         join(&sim, "p1");
         pass(SETTLED).await;
         assert_eq!((counts(&sim), holders(&sim)), (vec![2, 2], vec![]), "{}", sim.describe());
+    });
+}
+
+#[test]
+fn a_late_target_holds_the_paused_change_and_neither_a_new_cluster_nor_an_undo_spreads_it() {
+    on_paused_time(|| async {
+        let old = staged().await;
+        edit(&old, replicas(2)).await;
+        let is_of_production = |it: &Value| {
+            ["p1", "p2"].iter().any(|name| it["metadata"]["name"].as_str().unwrap().starts_with(name))
+        };
+        let (sim, production) = rebuilt_without(old, is_of_production).await;
+        pass(SETTLED).await;
+        assert_eq!(reason(&sim, "RolledOut"), "Complete", "the canary alone runs it");
+        apply_late(&sim, production).await;
+        assert_eq!(holders(&sim), ["p1", "p2"], "{}", sim.describe());
+        assert_eq!(counts(&sim), [2, 1, 1]);
+
+        join(&sim, "p3");
+        edit(&sim, replicas(3)).await;
+        pass(SETTLED).await;
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 1, 1, 0], "AwaitingApproval".into()));
+        assert!(!sim.describe().contains("does not exist"), "{}", sim.describe());
+        command(&sim, &["undo"]).await.unwrap();
+        pass(SETTLED).await;
+        assert_eq!(counts(&sim)[1..], [1, 1, 0], "{}", sim.describe());
+    });
+}
+
+#[test]
+fn a_team_that_applies_long_after_the_rebuild_keeps_its_paused_first_installation() {
+    on_paused_time(|| async {
+        let old = fleet(&["c1"]).await;
+        let mut spec = stages(json!({}), json!({ "approval": "Manual" }));
+        spec["rollout"]["firstInstall"] = "Staged".into();
+        edit(&old, spec).await;
+        // This Target has had a chart, and has lost the workload. So it is like the rest of a first installation.
+        join(&old, "p1");
+        pass(SETTLED).await;
+        old.delete(&format!("{HERE}/releasebindings/p1-web")).await;
+        pass(SETTLED).await;
+        assert_eq!(counts(&old), [1, 0]);
+
+        let is_of_team = |it: &Value| it["kind"].as_str().unwrap().starts_with("Release");
+        let (sim, mut team) = rebuilt_without(old, is_of_team).await;
+        let spec = json!({ "targetRef": { "name": "p1" }, "releaseRef": { "name": "web" } });
+        team.push(object("ReleaseBinding", "fleet", "p1-web", spec));
+        apply_late(&sim, team).await;
+        assert_eq!((counts(&sim), holders(&sim)), (vec![1, 0], vec!["p1".into()]), "{}", sim.describe());
+
+        join(&sim, "p2");
+        pass(SETTLED).await;
+        assert_eq!(counts(&sim), [1, 0, 0], "{}", sim.describe());
+    });
+}
+
+#[test]
+fn a_cluster_that_joins_after_a_rebuild_in_a_freeze_gets_what_the_fleet_runs() {
+    on_paused_time(|| async {
+        let sim = rebuilt(staged().await).await;
+        edit(&sim, json!({ "rollout": { "paused": true } })).await;
+        join(&sim, "p3");
+        pass(SETTLED).await;
+        assert_eq!(counts(&sim), [1; 4], "{}", release(&sim));
     });
 }

@@ -14,6 +14,10 @@ pub struct ChartRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ChartRecord::MAX_ID))]
     pub writer: Option<String>,
+    /// The uid of that Target's Registry object. It tells the management clusters apart, even if the Target is gone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ChartRecord::MAX_ID))]
+    pub registry_uid: Option<String>,
     /// The ids of the last writers before it, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = ChartRecord::MAX_REPLACED), inner(length(max = ChartRecord::MAX_ID)))]

@@ -117,6 +117,7 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
         }
         ("minItems", Some(1)) => trial(json!([]), invalid, None),
         ("minimum", _) if limit.as_f64() == Some(0.0) => trial(json!(-1), invalid, Some(json!(0))),
+        ("minimum", _) if limit.as_f64() == Some(1.0) => trial(json!(0), invalid, Some(json!(1))),
         ("minimum", _) => trial(json!(-2_147_483_649_i64), invalid, Some(json!(i32::MIN))),
         ("maximum", _) => trial(json!(2_147_483_648_i64), invalid, Some(json!(i32::MAX))),
         ("required", _) => {

@@ -268,7 +268,7 @@ fn bootstrap_input() -> Value {
         "time": "2026-01-02T03:04:05Z", "confirmed": true, "inherited": true, "keep": true, "aheadSince": "2026-01-02T03:04:05Z",
     }]);
     let record = json!({
-        "writer": "b", "replaced": ["a"], "hadReported": true, "agentKey": "key", "login": "sealed", "revokedAt": "2026-01-02T03:04:05Z",
+        "writer": "b", "registryUid": "r", "replaced": ["a"], "hadReported": true, "agentKey": "key", "login": "sealed", "revokedAt": "2026-01-02T03:04:05Z",
     });
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"], "record": record } })
 }

@@ -218,7 +218,15 @@ pub fn bootstrap_input(
         } = record;
         lines.text("removed", &json!([name, release, identity, after_version, keep]).to_string());
     }
-    let api::ChartRecord { writer, agent_key, login, revoked_at, replaced: _, had_reported: _ } = record;
+    let api::ChartRecord {
+        writer,
+        agent_key,
+        login,
+        revoked_at,
+        registry_uid: _,
+        replaced: _,
+        had_reported: _,
+    } = record;
     lines.text("record", &json!([writer, agent_key, login, revoked_at]).to_string());
     lines.text("userdata", &userdata.to_hex());
     lines.hash()

@@ -156,6 +156,7 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         revision: old.revision,
         stable: old.stable,
         unproven: old.unproven,
+        inherited: old.inherited,
         previous: old.previous,
         earlier: old.earlier,
         fallbacks: old.fallbacks,
@@ -233,11 +234,19 @@ fn note_passed_stages(state: &mut RolloutStatus) {
 
 /// Sends a first revision through the stages after all, because it would replace a running workload.
 pub fn stage_takeover(state: &mut RolloutStatus, stages: &Stages, now: Timestamp) {
-    if state.unproven && state.phase != RolloutPhase::Staged {
-        (state.stable, state.unproven) = (String::new(), false);
-        state.stages_hash = Some(stages.hash.clone());
-        restart(state, now);
+    let is_open = state.phase == RolloutPhase::Staged;
+    if is_inherited(state) || state.unproven && !is_open {
+        (state.stable, state.unproven, state.inherited) = (String::new(), false, None);
+        if !is_open {
+            state.stages_hash = Some(stages.hash.clone());
+            restart(state, now);
+        }
     }
+}
+
+/// Returns whether the stable revision has only become stable because the Targets had run it since before a rebuild.
+pub(crate) fn is_inherited(state: &RolloutStatus) -> bool {
+    state.inherited.as_ref() == Some(&state.stable)
 }
 
 /// Returns what the `unchanged` stages ran before their last change, for a revision that is about to become stable. Many edits for

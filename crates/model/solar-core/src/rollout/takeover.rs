@@ -85,7 +85,6 @@ impl<'a> Run<'a> {
         let Findings { undecided, unproven, witnesses, settled_at } = self.findings;
         let settled_at = Timestamp::from_second(*settled_at).unwrap_or(Timestamp::MAX);
         self.state.stable.is_empty()
-            && !self.stages.is_paused
             && undecided.is_empty()
             && unproven.is_empty()
             && !witnesses.is_empty()
@@ -136,6 +135,7 @@ mod tests {
         );
         match decision.state.unwrap() {
             state if state.phase == RolloutPhase::Complete && state.stable == "r1" && !state.unproven => {
+                assert!(crate::rollout::is_inherited(&state));
                 "stable"
             }
             _ if decision.wake_after == Some(std::time::Duration::from_secs(1)) => "soon",
@@ -157,6 +157,9 @@ mod tests {
         ] {
             assert_eq!(decision(fleet, second, json!({})), expected, "{fleet} {second}");
         }
-        assert_eq!(decision("h", 900, json!({ "paused": true })), "Paused");
+        // A cluster that joins during a freeze needs a stable revision, too.
+        for (fleet, expected) in [("hj", "stable"), ("hd", "Paused")] {
+            assert_eq!(decision(fleet, 900, json!({ "paused": true })), expected, "{fleet}");
+        }
     }
 }

@@ -20,7 +20,7 @@ use crate::targets::base::view::View;
 use crate::targets::charts::release_charts::{ReleaseChart, ReleaseCharts};
 use crate::targets::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 use crate::targets::next::limit::LEAVING;
-use crate::targets::past::history;
+use crate::targets::past::{Past, history, takeover};
 use crate::targets::wanted::releases::{BoundRelease, Releases};
 use crate::targets::wanted::unaccepted::Names;
 use crate::targets::wanted::{baseline, rivals};
@@ -96,6 +96,10 @@ impl Fleet for Lookups<'_> {
 
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {
         history::is_held_elsewhere_after_restore(self.view.cache, self.view.name(), release)
+    }
+
+    fn is_late_arrival(&self, past: &Past, release: &ObjectName, created: i64) -> bool {
+        takeover::is_late_arrival(&self.view, past, release, created)
     }
 
     fn unique_name(&self, release: &ObjectName) -> Option<String> {

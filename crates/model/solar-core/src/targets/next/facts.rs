@@ -84,6 +84,8 @@ pub(crate) trait Fleet {
     fn changes(&self, release: &ObjectName) -> Changes;
     /// Returns whether another Target holds the Release with the reason `Restored`.
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool;
+    /// Returns whether a binding that was `created` after the Target's first chart still belongs to a rebuild.
+    fn is_late_arrival(&self, past: &Past, release: &ObjectName, created: i64) -> bool;
     /// Returns the unique name of a Release that exists, as far as it is known.
     fn unique_name(&self, release: &ObjectName) -> Option<String>;
     /// Returns whether a selector keeps the two from running together on this Target.

@@ -91,8 +91,11 @@ pub(super) fn stays_taken_over(bound: &Bound<'_>, digest: &str) -> bool {
 
 /// Returns whether `bound` has come with a rebuild, and would install a workload that the earlier management cluster did not deliver.
 fn would_arrive(facts: &Facts<'_>, bound: &Bound<'_>) -> bool {
+    let is_of_rebuild = |created| {
+        facts.past.is_of_rebuild(created) || facts.fleet.is_late_arrival(facts.past, bound.release, created)
+    };
     bound.last.is_none()
-        && bound.accepted().is_some_and(|it| facts.past.is_of_rebuild(it.bound_since))
+        && bound.accepted().is_some_and(|it| is_of_rebuild(it.bound_since))
         && !facts.fleet.changes(bound.release).is_decided_since(facts.target.created)
 }
 
@@ -119,8 +122,8 @@ fn would_return(facts: &Facts<'_>, bound: &Bound<'_>) -> bool {
 
 fn from_backup(release: &ObjectName, difference: &str) -> String {
     format!(
-        "Release {release} comes from a backup, and {difference} since: apply your current manifests again. If they are \
-         applied, or to go back to the backup, run `solar-controller accept-restore {release}`"
+        "Release {release} comes from a backup, and {difference} since: pause and suspend again what you had stopped after the \
+         backup, and then apply your current manifests again. If they are applied, or to go back to the backup, run `solar-controller accept-restore {release}`"
     )
 }
 

@@ -91,11 +91,12 @@ impl HistoryLookUp {
             None if status.chart_url.is_none() => FoundChart::OfPredecessor,
             _ => FoundChart::Known,
         };
+        let record = found.record.clone();
         let mark = |entry: &InstalledRelease| {
             let release = entry.release();
             let found = Found {
                 chart,
-                origin: Origin::of(cache, target, &release),
+                origin: Origin::of(cache, target, &record, &release),
                 is_held_elsewhere: is_held_elsewhere_after_restore(cache, &target.meta.name, &release),
                 is_recent: cache.releases.get(&release).is_some_and(|it| it.created >= since.as_second()),
             };

@@ -16,7 +16,7 @@ pub(super) mod provenance;
 pub mod restore_labels;
 pub(super) mod restored;
 pub(super) mod restores;
-mod takeover;
+pub(super) mod takeover;
 
 use std::sync::Arc;
 

@@ -10,7 +10,7 @@ use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;
 use crate::rollout;
 use crate::targets::base::view::View;
-use crate::targets::past::Past;
+use crate::targets::past::{Past, takeover};
 
 /// What the charts of a Target say about the workload.
 #[derive(Clone, Copy, Debug)]
@@ -45,7 +45,7 @@ pub(super) fn of(
                 .is_some_and(|it| rollout::id_in(&it.name) == state.revision),
             is_taken_over: entry.is_taken_over(),
         },
-        None if past.is_of_rebuild(binding.created) => Workload::Withheld,
+        None if is_of_rebuild(view, past, binding) => Workload::Withheld,
         None if past.installation().is_none() && past.provenance.in_registry().is_none() => Workload::Unknown,
         None => Workload::Missing,
     };
@@ -66,6 +66,31 @@ pub(super) fn of(
             (finding, joined.saturating_add_unsigned(view.options.removal_delay.as_secs()))
         }
     }
+}
+
+fn is_of_rebuild(view: &View<'_>, past: &Past, binding: &CachedReleaseBinding) -> bool {
+    past.is_of_rebuild(binding.created)
+        || takeover::is_late_arrival(view, past, &binding.release, binding.created)
+}
+
+/// Returns whether the Target shows that the fleet has not run the stable revision, which has skipped its stages for that reason.
+/// The Target has come later than the others, and the revision may be a change that was paused on them.
+pub(super) fn refutes_stable(
+    view: &View<'_>,
+    past: &Past,
+    release: &CachedRelease,
+    binding: &CachedReleaseBinding,
+) -> bool {
+    release.rollout_state().is_some_and(rollout::is_inherited)
+        && match baseline::entry(view, past, release) {
+            Some(entry) => {
+                let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
+                let known =
+                    id.and_then(|id| rollout::find(view.cache, &rollout::name(&release.meta.name, id)));
+                entry.is_taken_over() && known.is_none()
+            }
+            None => is_of_rebuild(view, past, binding),
+        }
 }
 
 fn decide(workload: Workload, is_undecided: bool, lacks_stable: bool) -> Finding {

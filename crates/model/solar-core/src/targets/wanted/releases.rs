@@ -21,6 +21,7 @@ use crate::relations::grant;
 use crate::relations::resolver::{self, Candidate, FilterReason, Filtered};
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
+use crate::render_task::InstalledRelease;
 use crate::reporting::condition::Wanted;
 use crate::rollout::{self, CachedRevision, CachedRollout};
 use crate::store::memo::Memo;
@@ -286,10 +287,12 @@ fn pick(
     let has = past.entry_at(&path).and_then(|it| it.revision.as_deref());
     let name = of.pick(view.cache, release, view.target, has, view.now);
     let (finding, settled_at) = finding::of(view, past, bound, binding);
-    let baseline = Baseline { finding, settled_at, ..baseline::of(view, past, bound, name.as_ref()) };
+    let mut baseline = Baseline { finding, settled_at, ..baseline::of(view, past, bound, name.as_ref()) };
+    baseline.awaits_stages |= finding::refutes_stable(view, past, bound, binding);
     let awaits_stages = baseline.awaits_stages;
-    // The backup lacks the revision that the Target keeps until its batch.
-    let keeps_lost_revision = baseline.outdated.is_some() && name.as_ref() == has;
+    // The backup, or git, lacks the revision that the Target keeps until its batch.
+    let is_taken_over = past.entry_at(&path).is_some_and(InstalledRelease::is_taken_over);
+    let keeps_lost_revision = (baseline.outdated.is_some() || is_taken_over) && name.as_ref() == has;
     if baseline != Baseline::default() {
         baselines.insert(release.clone(), baseline);
     }

@@ -12,6 +12,7 @@ use crate::render_task::InstalledRelease;
 use crate::target_report::Observation;
 use crate::targets::base::confirm::StillBound;
 use crate::targets::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
+use crate::targets::past::Past;
 
 pub(super) struct FakeFleet<'a> {
     scene: &'a Scene<'a>,
@@ -104,6 +105,10 @@ impl Fleet for FakeFleet<'_> {
 
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {
         self.says(release, "restored-elsewhere")
+    }
+
+    fn is_late_arrival(&self, _: &Past, release: &ObjectName, _: i64) -> bool {
+        self.says(release, "late")
     }
 
     fn unique_name(&self, release: &ObjectName) -> Option<String> {

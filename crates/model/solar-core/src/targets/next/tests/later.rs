@@ -86,6 +86,8 @@ fn after_a_rebuild_neither_a_new_release_nor_other_targets_end_the_hold() {
 fn a_release_that_the_chart_of_the_earlier_management_cluster_lacks_is_held_too() {
     for (words, expected) in [
         ("accepts db; change db creation=5", "new:web db:Restored"),
+        ("accepts db bound-now; release db late", "new:web db:Restored"),
+        ("accepts db bound-now; release db late; change db acceptance=5", "new:db new:web"),
         ("accepts db bound-now", "new:db new:web"),
         ("accepts db; change db content=5", "new:db new:web"),
         ("accepts db; change db acceptance=5", "new:db new:web"),

@@ -11,7 +11,7 @@
 //! | `accepts db` | `changed`, `fresh` (continues no entry), `chart=STATE`, `obstacle`, `needs=a,b`, `rev=r2`, `value=KEY`, `lacking`, `unread`, `probation`, `limited`, `check=open`, `check=failed`, `bound-now`, `edited`, `accepted=AGE`, `identity=NAME`, `other-version`, `not-of-spec`, `continues` (a rollout), `compared` |
 //! | `lacks db`, `filters db`, `awaits db`, `unreached db`: not accepted | `nameless` |
 //! | `loses db`: it gives way | `to=RELEASE` |
-//! | `release db` | `gone`, `terminating`, `selector`, `keep`, `kinds`, `all-kinds`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread`, `expedited=r2`, `restored-elsewhere` |
+//! | `release db` | `gone`, `terminating`, `selector`, `keep`, `kinds`, `all-kinds`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread`, `expedited=r2`, `restored-elsewhere`, `late` (for a rebuild) |
 //! | `change db`: the age of the last ones | `creation=AGE`, `content=AGE`, `version=AGE`, `acceptance=AGE` |
 //! | `waited db`: a timer | `removal=SECONDS`, `takeover=`, `chart=`, `dependents=`, `bindings=` |
 //! | `confirmed db` | `version=3`, `copied` (for another Target) |
