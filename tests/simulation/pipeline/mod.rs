@@ -145,7 +145,14 @@ impl World {
             cancel: &CancellationToken::new(),
             now: self.sim.server.now(),
         };
-        let done = apply::store(&job, Ok(commit.files())).await;
+        let mut done = apply::store(&job, Ok(commit.files())).await;
+        // A commit may move a Target and change its overrides. The team then insists, and `wait` must still be right.
+        if matches!(&done, Err(apply::Failure::Invalid(errors)) if errors[0].contains("--allow-mixed-state"))
+        {
+            self.note(format!("  {actor}: {done:?}"));
+            let flags = &Flags { allow_mixed_state: true, ..job.flags.clone() };
+            done = apply::store(&Job { flags, ..job }, Ok(commit.files())).await;
+        }
         done.map_err(|why| self.note(format!("  {actor}: {why:?}"))).is_ok()
     }
 

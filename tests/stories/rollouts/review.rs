@@ -16,7 +16,7 @@ use crate::quick::wait::Pipeline;
 const TWO: &[&str] = &["c-1", "r-1"];
 
 async fn plan(git: &Pipeline, flags: &[&str]) -> Result<Plan, String> {
-    let list = json!({ "apiVersion": "v1", "kind": "List", "items": Vec::from_iter(git.files.values()) });
+    let list = json!({ "apiVersion": "v1", "kind": "List", "items": git.files.values().collect::<Vec<_>>() });
     super::plan::run(&git.sim, list.to_string(), flags).await
 }
 
