@@ -81,7 +81,7 @@ impl Pipeline {
     /// Applies with `--prune` and further `flags`.
     pub async fn apply_with(&self, flags: Flags) -> Result<Which, apply::Failure> {
         let job = Job {
-            client: &self.sim.client,
+            client: &solar_cluster::throttling::patient(self.sim.client.clone(), || ()),
             set: &self.set,
             flags: &Flags { prune: true, ..flags },
             origin: &Origin::default(),
