@@ -791,11 +791,20 @@ impl Story {
             let release = held["release"].as_str().unwrap();
             if held["reason"] == "UnbindingNotSeen" {
                 person::confirm_removal(&client, &[release]).await;
-            } else if held["reason"] == "Restored" {
+            } else if held["reason"] == "Restored" && self.has_status(release) {
                 // The faults of the API server may refuse the command, which is then repeated.
                 person::accept(&client, &["accept-restore", release]).await.ok();
             }
         }
+    }
+
+    /// An acceptance only counts after the first status, and a command in each second would make that conflict for ever.
+    fn has_status(&self, release: &str) -> bool {
+        let (namespace, name) = release.split_once('/').unwrap();
+        self.world
+            .server
+            .get_object("Release", namespace, name)
+            .is_some_and(|it| it["status"]["changes"].is_object())
     }
 
     /// Checks that everything converges after the faults have stopped.
