@@ -394,3 +394,16 @@ fn a_deleted_release_with_a_mark_against_pruning_stays() {
     repository.output("rm", &["fleet/web.yaml"]);
     plan(&repository, "").is(0, &["`apply` does not prune it"]);
 }
+
+#[test]
+fn a_release_whose_manifest_moves_out_of_the_paths_stays() {
+    let Some(repository) = with_web(json!({})) else { return };
+    let run = || plan(&repository, "--fail-on uninstall");
+    // A job may have left such a file in the checkout.
+    repository.output("sh", &["-c", "mkdir team && mv fleet/web.yaml team"]);
+    run().is(1, &["3 to UNINSTALL"]);
+    repository.git(&["add", "."]);
+    run().is(0, &["`apply` does not prune it, because team/web.yaml still has its manifest"]);
+    repository.replace("team/web.yaml", r#""name":"web""#, r#""name":"shop""#);
+    run().is(1, &["3 to UNINSTALL"]);
+}

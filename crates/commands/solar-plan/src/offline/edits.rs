@@ -1,13 +1,10 @@
 //! Which objects differ between the earlier and the new files.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use solar_build::{Object, mark_against_pruning};
 use solar_core::naming::object::ObjectName;
-use solar_explain::escape;
 
-use crate::folders::name_of;
 use crate::manifests::Manifest;
 
 /// The annotations with which `build` names a commit. They change no workload.
@@ -31,22 +28,6 @@ pub(super) fn is_same(old: &Value, new: &Value) -> bool {
         object
     });
     old == new
-}
-
-/// Adds the deleted objects that `apply` would not prune to the `new` ones, and returns a warning for each.
-pub(super) fn keep_marked(old: &[Object], new: &mut Vec<Object>, namespace: &str) -> Vec<String> {
-    let key =
-        |it: &Object| (it.value["kind"].as_str().unwrap_or_default().to_owned(), name_of(it, namespace));
-    let (present, mut warnings) = (new.iter().map(key).collect::<BTreeSet<_>>(), Vec::new());
-    for object in old.iter().filter(|it| !present.contains(&key(it))) {
-        let Some(mark) = mark_against_pruning(&object.value) else { continue };
-        let (kind, name) = key(object);
-        warnings.push(escape::line(&format!(
-            "{kind} {name} is gone from the files, but `apply` does not prune it, because it has {mark}"
-        )));
-        new.push(object.clone());
-    }
-    warnings
 }
 
 pub(super) struct Edits<'a> {

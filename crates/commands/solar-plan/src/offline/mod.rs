@@ -3,6 +3,7 @@
 mod admission;
 mod edits;
 mod elsewhere;
+mod spared;
 mod states;
 mod unknown;
 
@@ -26,12 +27,12 @@ const DEFAULT_NAMESPACE: &str = "default";
 /// Compares the files with their earlier state.
 pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, String> {
     let namespace = request.namespace.unwrap_or(DEFAULT_NAMESPACE);
-    let States { old, mut new, live, warnings, doubts } =
+    let States { old, mut new, unread, live, warnings, doubts } =
         interruptible(|cancel| States::read(request, cancel)).map_err(as_one_error)?;
     let [warnings, doubts] = [warnings, doubts].map(|all| all.iter().map(|it| escape::line(it)).collect());
     let mut report = Report { warnings, doubts, ..Report::default() };
     report.doubts.extend(admission::check(&old, &new, namespace).map_err(as_one_error)?);
-    report.warnings.extend(edits::keep_marked(&old, &mut new, namespace));
+    report.warnings.extend(spared::keep(&old, &mut new, &unread, namespace));
     report.warnings.extend(folders::renames(&old, &new, namespace));
     unknown::other_kinds(&old, &new, namespace, &mut report);
     let built = render::Built::of(old.iter().chain(&new));

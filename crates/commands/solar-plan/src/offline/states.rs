@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use solar_build::{BuildResult, Commit, Object, Sources};
 use tokio_util::sync::CancellationToken;
 
+use super::spared::changed_elsewhere;
 use crate::{Place, Request};
 
 /// If the earlier commit cannot be built, this many of its ancestors are tried.
@@ -15,6 +16,8 @@ const MAX_PARENTS: usize = 5;
 pub(super) struct States {
     pub old: Vec<Object>,
     pub new: Vec<Object>,
+    /// The objects in changed files that are no part of the new state.
+    pub unread: Vec<Object>,
     /// The objects of `--targets`.
     pub live: Vec<Object>,
     pub warnings: Vec<String>,
@@ -78,6 +81,7 @@ impl States {
         warnings.extend(outcome.warnings.into_iter().filter(|it| !old.warnings.contains(it)));
         warnings.extend(outcome.unfrozen);
         let new = outcome.objects?;
+        let unread = request.from_git.and_then(|it| changed_elsewhere(it, &request.files[0], &outcome.read));
 
         // The change may be the correction. A state that cannot be built was never applied.
         if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
@@ -97,7 +101,7 @@ impl States {
             let advice = "the earlier state cannot be built, so it was never applied: compare with the last state that was";
             errors.into_iter().map(|why| format!("in the earlier state, {why}")).chain([advice.to_owned()]).collect::<Vec<_>>()
         })?;
-        Ok(Self { old, new, live, warnings, doubts })
+        Ok(Self { old, new, unread: unread.unwrap_or_default(), live, warnings, doubts })
     }
 }
 

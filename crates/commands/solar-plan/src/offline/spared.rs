@@ -1,0 +1,64 @@
+//! The objects that the new files lack, but that `apply` would not prune.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde_json::Value;
+use solar_build::{Object, Reads, is_manifest, mark_against_pruning};
+use solar_explain::escape;
+use solar_process::git::{self, Git};
+
+use crate::folders::name_of;
+
+/// Returns the objects of the files that git has seen change since `revision`, and that the build has not `read`. Untracked
+/// files do not count, because `apply` only searches the commit. If git fails, the plan shows a move as a deletion.
+pub(super) fn changed_elsewhere(revision: &str, path: &Path, read: &Reads) -> Option<Vec<Object>> {
+    let top = git::top(&std::path::absolute(path).ok()?.ancestors().find_map(|it| it.canonicalize().ok())?)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+    let diff = ["diff-index", "--cached", "-z", "--name-only", "--end-of-options", revision, "--"];
+    let listed = runtime.block_on(Git::at(&top).ask(&diff)).ok()??;
+    let mut objects = Vec::new();
+    for file in listed.split('\0').filter(|it| is_manifest(Path::new(it))) {
+        let path = top.join(file);
+        if !path.is_symlink() && !read.files.contains(&path) {
+            let values = solar_input::text(&path).ok().and_then(|it| solar_input::objects(&it).ok());
+            let values = values.into_iter().flatten();
+            objects.extend(values.map(|value| Object { file: file.to_owned(), value, chart: None }));
+        }
+    }
+    Some(objects)
+}
+
+/// Adds the spared ones among the `old` objects to the `new` ones, and returns a warning for each.
+pub(super) fn keep(
+    old: &[Object],
+    new: &mut Vec<Object>,
+    elsewhere: &[Object],
+    namespace: &str,
+) -> Vec<String> {
+    let key = |it: &Object, namespace: &str| {
+        (it.value["kind"].as_str().unwrap_or_default().to_owned(), name_of(it, namespace))
+    };
+    let present: BTreeSet<_> = new.iter().map(|it| key(it, namespace)).collect();
+    let mut warnings = Vec::new();
+    for object in old.iter().filter(|it| !present.contains(&key(it, namespace))) {
+        let own @ (kind, name) = &key(object, namespace);
+        let moved = elsewhere
+            .iter()
+            .find(|it| group(&it.value) == group(&object.value) && key(it, &name.namespace) == *own);
+        let why = match (moved, mark_against_pruning(&object.value)) {
+            (Some(it), _) => format!("{} still has its manifest", it.file),
+            (None, Some(mark)) => format!("it has {mark}"),
+            (None, None) => continue,
+        };
+        warnings.push(escape::line(&format!(
+            "{kind} {name} is gone from the files, but `apply` does not prune it, because {why}"
+        )));
+        new.push(object.clone());
+    }
+    warnings
+}
+
+fn group(object: &Value) -> Option<&str> {
+    object["apiVersion"].as_str().map(|it| it.rsplit_once('/').map_or("", |(group, _)| group))
+}
