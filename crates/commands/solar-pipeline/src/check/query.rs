@@ -113,8 +113,9 @@ fn outermost(text: &str, sees_through_summaries: bool, depth: usize) -> Vec<(&st
 
 /// Refuses a query whose samples would be misread. One that `has_bounds` returns measurements, and any other 1 or 0.
 pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
-    // A summary of selected measurements is a measurement, too.
-    match outermost(query, !has_bounds, 0).into_iter().find(|(_, has_bool)| has_bounds || !has_bool) {
+    let filter = outermost(query, true, 0).into_iter().find(|(_, has_bool)| !has_bool);
+    // A summary of comparisons with `bool`, such as their sum, is a measurement.
+    match filter.or_else(|| outermost(query, false, 0).into_iter().find(|_| has_bounds)) {
         None => Ok(()),
         Some((operator, _)) if has_bounds => Err(format!(
             "--query compares with `{operator}`, so --below and --above would not see all measurements: remove that comparison"
@@ -159,15 +160,16 @@ mod tests {
             ("a >= 0 < bool 0.5", compares),
             ("(a >= 0) < bool 0.5", compares),
             ("a < bool 1 and on () requests > 10", compares),
-            ("min(ready == 1)", [false, true]),
-            ("max by (pod) (errors < 1)", [false, true]),
-            ("sum(errors < 1) without (pod)", [false, true]),
+            ("min(ready == 1)", filters),
+            ("max by (pod) (errors < 1)", filters),
+            ("sum(errors < 1) without (pod)", filters),
             ("min(ready == bool 1)", measures),
             ("absent(errors > 0.01)", measures),
             ("count(errors > 0) or vector(0)", measures),
             ("errors / (requests > 0)", measures),
             ("(a < bool 1) * (b < bool 1)", measures),
             ("latency and requests > 10", measures),
+            ("avg(latency and requests > 10)", measures),
             (r#"a{code!="500", b=~"\"<"}"#, measures),
             ("max_over_time((a > 0)[5m:1m]) # > 1", measures),
             ("sum(", measures),
