@@ -5,6 +5,7 @@ mod browser;
 mod chat;
 mod connections;
 mod convert;
+mod convert_metadata;
 mod convert_steps;
 mod data_dir;
 mod debug;

@@ -10,7 +10,8 @@ use crate::application::{Application, Content, Fetched};
 use crate::checkout::{Checkouts, inside};
 use crate::json::{is_set, items, put, text, text_or};
 use crate::scan::{Entry, KUSTOMIZATIONS, Reader, Scan, Sign};
-use crate::{Options, fields, overlay, parameters, sources};
+use crate::source_type::{Markers, SourceType};
+use crate::{Options, fields, overlay, parameters, sources, waiting};
 
 const HOOKS: &str = "It has hooks of Argo CD, which Helm would install as ordinary objects. Annotate them with helm.sh/hook instead";
 const UNREAD_HOOKS: &str =
@@ -37,6 +38,7 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
     let entry = |it: &Value| Entry::new(["group", "kind", "namespace", "name"].map(|key| text(&it[key])));
     application.entries = items(&status["resources"]).iter().map(entry).collect();
     settings(application);
+    waiting::argo(application);
     let synced = items(&status["operationState"]["syncResult"]["resources"]);
     let ran_hooks = synced
         .iter()
@@ -72,9 +74,15 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
     }
     let Some(root) = root(application, checkouts, at) else { return };
     let Some(folder) = application.or_aside(checkouts.folder(&root, text(&source["path"]))) else { return };
-    let is_chart = source["kustomize"].is_null()
-        && !is_set(&source["directory"])
-        && checkouts.has(&folder, "Chart.yaml");
+    let markers = Markers {
+        has_chart: checkouts.has(&folder, "Chart.yaml"),
+        has_kustomization: KUSTOMIZATIONS.iter().any(|it| checkouts.has(&folder, it)),
+    };
+    let source_type = SourceType::of(object, at, source, markers);
+    if let Some(why) = source_type.obstacle(markers) {
+        application.set_aside(why);
+    }
+    let is_chart = source_type == SourceType::Helm;
     let scan = if is_chart {
         let scan = checkouts.scan(&root, &folder, Reader::Chart, &[]);
         application.may_restart = scan.has(Sign::OwnVersion) || scan.has(Sign::Incomplete);
@@ -141,9 +149,6 @@ fn judge(application: &mut Application<'_>, scan: &Scan, ran_hooks: bool) {
         application.note(
             "Its chart calls `lookup`, which has found nothing under Argo CD, and starts to find objects",
         );
-    }
-    if !["", "Helm", "Kustomize", "Directory"].contains(&text(&application.object.status["sourceType"])) {
-        application.set_aside("A plugin renders it. Commit its output, and name that folder");
     }
 }
 
@@ -323,13 +328,6 @@ fn manifests(
     let components = overlay::components(application, checkouts, (root, folder), settings);
     let reader = Reader::Argo { recurses: source["directory"]["recurse"] == true };
     let scan = checkouts.scan(root, folder, reader, &components);
-    if is_set(&source["helm"])
-        || is_set(&source["directory"]) && KUSTOMIZATIONS.iter().any(|it| checkouts.has(folder, it))
-    {
-        application.set_aside(
-            "Its settings are for another type of folder than this one. Check out what the cluster runs",
-        );
-    }
     let mut added = json!({});
     for key in ["namePrefix", "nameSuffix", "namespace", "patches", "commonAnnotations"] {
         put(&mut added, key, settings[key].clone());
@@ -342,6 +340,9 @@ fn manifests(
         put(&mut labels, "includeSelectors", settings["labelWithoutSelector"] != true);
         put(&mut labels, "includeTemplates", settings["labelIncludeTemplates"] == true);
         added["labels"] = json!([labels]);
+        if settings["commonLabels"].to_string().contains('$') {
+            application.set_aside("A label in commonLabels has a variable. Write its result in the overlay");
+        }
     }
     let count = |it: &Value| json!({ "name": it["name"], "count": it["count"].as_i64().or(text(&it["count"]).parse().ok()) });
     put(&mut added, "replicas", items(&settings["replicas"]).iter().map(count).collect::<Vec<_>>());
@@ -352,11 +353,6 @@ fn manifests(
     );
     if added["images"].to_string().contains(['$', '*']) {
         application.set_aside("An image has a variable or a `*`. Write its result in the overlay");
-    }
-    if checkouts.has(folder, "Chart.yaml") {
-        application.set_aside(
-            "Its folder also has a Chart.yaml, so `build` may take it for a chart. Move one of them",
-        );
     }
     application.spec["chart"]["variableSyntax"] = json!("Plain");
     overlay::set_content(application, folder, &scan, added, components, |_| false);

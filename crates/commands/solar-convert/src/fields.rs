@@ -39,16 +39,16 @@ pub const HELM_RELEASE: Table = &[
          storageNamespace serviceAccountName timeout values commonMetadata.labels commonMetadata.annotations \
          dependsOn.name dependsOn.namespace driftDetection.mode driftDetection.ignore healthCheckExprs \
          install.crds install.skipCRDs install.disableWait install.timeout install.serverSideApply upgrade.crds \
-         upgrade.disableWait upgrade.timeout upgrade.serverSideApply test.enable postRenderStrategy \
-         postRenderers.kustomize.patches postRenderers.kustomize.patchesStrategicMerge \
+         upgrade.disableWait upgrade.timeout upgrade.serverSideApply test.enable test.timeout waitStrategy.name \
+         postRenderStrategy postRenderers.kustomize.patches postRenderers.kustomize.patchesStrategicMerge \
          postRenderers.kustomize.patchesJson6902",
     ),
     (
         Harmless,
         "interval maxHistory persistentClient chart.metadata chart.spec.interval install.createNamespace \
          install.replace install.remediation install.strategy install.disableTakeOwnership upgrade.cleanupOnFail \
-         upgrade.disableTakeOwnership upgrade.chartNameChangeStrategy upgrade.strategy rollback test.timeout \
-         uninstall.timeout uninstall.disableWait uninstall.keepHistory uninstall.deletionPropagation waitStrategy",
+         upgrade.disableTakeOwnership upgrade.chartNameChangeStrategy upgrade.strategy rollback \
+         uninstall.timeout uninstall.disableWait uninstall.keepHistory uninstall.deletionPropagation",
     ),
     (
         Noted("A failed upgrade is retried, and not rolled back. See `rollout.undoAfter`"),
@@ -95,9 +95,9 @@ pub const KUSTOMIZATION: Table = &[
         "path sourceRef targetNamespace namePrefix nameSuffix components ignoreMissingComponents images patches \
          patchesStrategicMerge patchesJson6902 buildMetadata commonMetadata.labels commonMetadata.annotations \
          postBuild.substitute postBuild.substituteStrategy decryption.provider decryption.secretRef prune ignore \
-         serviceAccountName dependsOn.name dependsOn.namespace healthCheckExprs healthChecks wait timeout",
+         serviceAccountName dependsOn.name dependsOn.namespace healthCheckExprs healthChecks wait timeout interval",
     ),
-    (Harmless, "interval retryInterval deletionPolicy validation"),
+    (Harmless, "retryInterval deletionPolicy validation"),
     (REPLACES, "force"),
     (READY, "dependsOn.readyExpr"),
     (

@@ -8,7 +8,7 @@ use crate::input::{Object, is_bootstrap};
 use crate::json::{is_set, items, put, text, text_or};
 use crate::names::digest;
 use crate::scan::{Entry, Reader, Sign};
-use crate::{fields, overlay, sources};
+use crate::{fields, metadata, overlay, sources, waiting};
 
 /// The charts that install Flux itself.
 const FLUX: [&str; 4] = ["flux2", "flux2-sync", "flux-operator", "flux-instance"];
@@ -91,11 +91,9 @@ fn settings(application: &mut Application<'_>) {
             policy => policy,
         },
     );
-    let timeouts = [&upgrade["timeout"], &spec["timeout"], &install["timeout"]];
-    application.helm("timeout", timeouts.into_iter().find_map(Value::as_str));
-    application.helm("disableWait", install["disableWait"] == true || upgrade["disableWait"] == true);
     application
         .helm("test", test["enable"] == true && test["ignoreFailures"] != true && !is_set(&test["filters"]));
+    waiting::helm_release(application);
     if install["serverSideApply"] == false || upgrade["serverSideApply"] == "disabled" {
         application.spec["helm"]["serverSideApply"] = json!(false);
     }
@@ -104,7 +102,7 @@ fn settings(application: &mut Application<'_>) {
     application.helm("driftDetection", drift);
     let renderers =
         items(&spec["postRenderers"]).iter().flat_map(|it| overlay::flux_patches(&it["kustomize"]));
-    let patches: Vec<_> = renderers.chain(overlay::metadata_patch(&spec["commonMetadata"])).collect();
+    let patches: Vec<_> = renderers.chain(metadata::patches(&spec["commonMetadata"])).collect();
     if !patches.is_empty() && text_or(&spec["postRenderStrategy"], "combined") != "combined" {
         application
             .note("spec.postRenderStrategy: The default of Flux decides whether patches reach the hooks");

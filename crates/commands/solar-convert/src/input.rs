@@ -97,13 +97,13 @@ impl Cluster {
         }
         if documents.iter().all(|it| it.is_null() || it["items"].as_array().is_some_and(Vec::is_empty)) {
             return Err(
-                "its list is empty. kubectl also writes that if it lacks a permission: save it again, \
-                        or leave the file out"
+                "its list is empty. kubectl also writes that if it lacks a permission: save it again. Only leave the file \
+                 out if that cluster really has no applications, because the steps would not protect them"
                     .to_owned(),
             );
         }
-        if !content.ends_with(['\n', '}']) {
-            return Err(cut_off("its last line has no end"));
+        if !content.ends_with(['\n', '}']) && !is_closed(content, &documents) {
+            return Err(cut_off("its last line has no end") + ", or add a newline if it is complete");
         }
         if let Some(sign) = documents.iter().rfind(|it| !it.is_null()).and_then(|it| open_end(content, it)) {
             return Err(cut_off(sign));
@@ -170,6 +170,15 @@ impl Cluster {
     pub(crate) fn flux_namespace(&self) -> &str {
         self.objects().find(|it| is_bootstrap(it)).map_or("flux-system", |it| &it.namespace)
     }
+}
+
+/// Returns whether `content` ends after the items of a list, so that no object can have lost its end.
+fn is_closed(content: &str, documents: &[Value]) -> bool {
+    let is_list = documents.last().is_some_and(|it| it["items"].is_array());
+    let last_key = content.lines().rfind(|it| it.starts_with(|it: char| !it.is_whitespace() && it != '#'));
+    let last_key = last_key.unwrap_or_default().trim_start_matches(['"', '\'']);
+    let is_json = content.trim_start().starts_with('{');
+    is_list && (is_json || ["apiVersion", "kind", "metadata"].iter().any(|it| last_key.starts_with(it)))
 }
 
 /// Returns the sign that a stream of manifests has lost the end of its `last` document. A list shows that by its kind.

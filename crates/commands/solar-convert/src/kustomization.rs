@@ -11,7 +11,7 @@ use crate::helm_release::inventory;
 use crate::input::SOURCE;
 use crate::json::{is_set, items, put, text, text_or};
 use crate::scan::{Entry, Reader, Scan, Sign};
-use crate::{fields, overlay, sources, variables};
+use crate::{fields, metadata, overlay, sources, variables, waiting};
 
 pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     let object = application.object;
@@ -47,13 +47,7 @@ fn settings(application: &mut Application<'_>) {
     if spec["prune"] != true {
         application.helm("keep", ["*"]);
     }
-    if waits(spec) {
-        application.helm("timeout", spec["timeout"].clone());
-    } else {
-        application
-            .release_notes
-            .push("Helm waits for its objects. If they never all become ready, set `helm.disableWait`");
-    }
+    waiting::kustomization(application);
     let variables = &spec["postBuild"]["substitute"];
     let substitutes = is_set(variables)
         || is_set(&spec["postBuild"]["substituteFrom"])
@@ -93,11 +87,6 @@ pub(crate) fn note_lost_health_rules(all: &mut [Application<'_>]) {
     }
 }
 
-/// Returns whether a Kustomization is only ready when what it creates is ready.
-pub(crate) fn waits(spec: &Value) -> bool {
-    spec["wait"] == true || is_set(&spec["healthChecks"])
-}
-
 fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     let object = application.object;
     let spec = &object.spec;
@@ -118,7 +107,6 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     let removed = removed_kinds(application);
     let mut patches = overlay::flux_patches(spec);
     patches.retain(|it| !removed.iter().any(|(_, kind)| patched_kind(it) == **kind));
-    patches.extend(overlay::metadata_patch(&spec["commonMetadata"]));
     for (group, kind) in &removed {
         let patch = format!("$patch: delete\napiVersion: {group}/v1\nkind: {kind}\nmetadata:\n  name: any\n");
         patches.push(json!({ "patch": patch, "target": { "group": group, "kind": kind } }));
@@ -127,6 +115,8 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     if application.spec["chart"]["variableSyntax"] == "Flux" {
         check_variables(application, &scan, &added);
     }
+    put(&mut added, "transformers", metadata::transformers(&spec["commonMetadata"]));
+    note_renamed_secrets(application, &scan);
     if !removed.is_empty() {
         application.release_notes.push("Its overlay leaves out the applications that it has created, and the sources of their charts. Those sources stay on the cluster");
     }
@@ -155,6 +145,12 @@ fn check_variables(application: &mut Application<'_>, scan: &Scan, added: &Value
             "The CRD {name} has a variable, which a Release does not replace. Write its result there"
         ));
     }
+    let common = application.object.spec["commonMetadata"].to_string();
+    if ["${", "$$", variables::OPT_OUT].iter().any(|it| common.contains(it)) {
+        application.set_aside(
+            "spec.commonMetadata: Flux sets it after the variables, and an overlay before them. Move what concerns variables into the manifests",
+        );
+    }
     let settings = &application.object.spec["postBuild"];
     if is_set(&settings["substituteFrom"]) {
         return;
@@ -165,6 +161,28 @@ fn check_variables(application: &mut Application<'_>, scan: &Scan, added: &Value
         application.note(format!(
             "The variable {name} has no value, so Flux has left it empty. `values.variables` does the same"
         ));
+    }
+}
+
+/// Names the generated Secrets whose hash changes, because Flux has hashed the decrypted file, and `build` has no key.
+fn note_renamed_secrets(application: &mut Application<'_>, scan: &Scan) {
+    if application.spec["decryption"].is_null() {
+        return;
+    }
+    for name in &scan.encrypted_generators {
+        // Another kustomization may have turned the hash off, or have removed the Secret.
+        let is_hashed = |it: &Entry| {
+            it.kind == "Secret"
+                && it
+                    .name
+                    .rsplit_once('-')
+                    .is_some_and(|(start, hash)| start.contains(name) && hash.len() == 10)
+        };
+        if Rc::ptr_eq(&application.entries, &scan.entries) || application.entries.iter().any(is_hashed) {
+            application.note(format!(
+                "The generated Secret {name} gets another hash in its name, so Pods that use it restart. The old Secret stays: delete it afterwards"
+            ));
+        }
     }
 }
 

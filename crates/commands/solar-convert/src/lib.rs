@@ -5,7 +5,7 @@
 //! | step | modules |
 //! | --- | --- |
 //! | read the objects and the checkouts | `input`, `progress`, `checkout`, `scan`, `variables` |
-//! | translate each object | `fields`, `sources`, `helm_release`, `kustomization`, `argo`, `parameters`, `overlay` |
+//! | translate each object | `fields`, `sources`, `helm_release`, `kustomization`, `argo`, `source_type`, `parameters`, `overlay`, `metadata`, `waiting` |
 //! | decide what moves | `family`, `unread`, `names`, `order` |
 //! | merge the clusters | `releases`, `values`, `registries` |
 //! | print | `output`, `report`, `guards`, `steps`, `protection`, `dropped`, `kubectl` |
@@ -22,6 +22,7 @@ mod input;
 mod json;
 mod kubectl;
 mod kustomization;
+mod metadata;
 mod names;
 mod order;
 mod output;
@@ -33,11 +34,13 @@ mod registries;
 mod releases;
 mod report;
 mod scan;
+mod source_type;
 mod sources;
 mod steps;
 mod unread;
 mod values;
 mod variables;
+mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -127,6 +130,7 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
     family::decide(&mut applications, &options.accepted, &readers);
     order::translate(&mut applications);
     kustomization::note_lost_health_rules(&mut applications);
+    registries::note_conflicts(&mut applications, options);
     let moving: Vec<_> = applications.iter().filter(|it| it.fate == Fate::Moves).collect();
     let aside: Vec<_> = applications.iter().filter(|it| it.fate == Fate::SetAside).collect();
     let (mut files, names) = releases::files(&moving, &aside, options);

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::application::{Application, Fate, Kind};
 use crate::family::{ancestors, reach};
 use crate::json::{items, put, text, text_or};
-use crate::kustomization::waits;
+use crate::waiting::waits;
 
 /// The most entries of `spec.dependsOn`.
 const MAX_DEPENDENCIES: usize = 64;

@@ -133,19 +133,6 @@ pub(crate) fn flux_patches(owner: &Value) -> Vec<Value> {
     merges.chain(items(&owner["patches"]).iter().cloned()).chain(operations).collect()
 }
 
-/// Returns the patch that stands for `commonMetadata`. Unlike kustomize's own fields, it leaves Pods alone.
-pub(crate) fn metadata_patch(common: &Value) -> Option<Value> {
-    let mut metadata = json!({});
-    for key in ["labels", "annotations"] {
-        put(&mut metadata, key, common[key].clone());
-    }
-    is_set(&metadata).then(|| {
-        metadata["name"] = json!("any");
-        let patch = json!({ "apiVersion": "v1", "kind": "Any", "metadata": metadata });
-        json!({ "patch": patch.to_string(), "target": { "name": ".*" } })
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,13 +4,42 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use crate::application::{Application, Content};
+use crate::application::{Application, Content, Fate};
 use crate::json::text;
 use crate::output::{File, TARGETS, manifest};
 use crate::releases::selector;
 use crate::{LABEL, Options, names, sources};
 
 pub(crate) const FILE: &str = "registries.yaml";
+
+/// Names the applications whose source has other settings than the Registry that stands for all sources on its host.
+pub(crate) fn note_conflicts(all: &mut [Application<'_>], options: &Options) {
+    let own = options.push.as_deref().map(sources::registry).unwrap_or_default();
+    let mut moving: Vec<_> = all.iter_mut().filter(|it| it.fate == Fate::Moves).collect();
+    // As in `files`, the last source wins.
+    let mut chosen = BTreeMap::new();
+    for spec in moving.iter().filter_map(|it| it.registry.as_ref()) {
+        for (key, value) in spec.as_object().into_iter().flatten() {
+            chosen.insert((text(&spec["hostname"]).to_owned(), key.clone()), value.clone());
+        }
+    }
+    for application in &mut moving {
+        let Some(spec) = application.registry.clone().filter(|it| it["hostname"] != own["hostname"]) else {
+            continue;
+        };
+        let host = text(&spec["hostname"]);
+        for (key, value) in spec.as_object().into_iter().flatten() {
+            let chosen = &chosen[&(host.to_owned(), key.clone())];
+            if chosen != value {
+                application.note(format!(
+                    "The sources on {host} share one Registry, whose {key} is {}, and not {}. Check that it works for this chart and cluster",
+                    text(chosen),
+                    text(value)
+                ));
+            }
+        }
+    }
+}
 
 pub(crate) fn files(moving: &[&Application<'_>], options: &Options) -> Vec<File> {
     let own = options.push.as_deref().map(sources::registry).unwrap_or_default();

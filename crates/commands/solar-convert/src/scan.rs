@@ -100,6 +100,8 @@ pub(crate) struct Scan {
     pub definitions_with_variables: BTreeSet<String>,
     /// The encrypted files that `build` refuses, as seen from the top of the checkout.
     pub undecryptable: BTreeSet<String>,
+    /// The names of the secretGenerators that hash an encrypted file.
+    pub encrypted_generators: BTreeSet<String>,
 }
 
 impl Scan {
@@ -230,7 +232,10 @@ impl Walk<'_> {
             for generator in items(&own[field]) {
                 self.entries.push(Entry::new(["", kind, "", ""]));
                 let options = [&generator["options"], &own["generatorOptions"]];
-                self.generator(folder, generator, kind, options.into_iter().any(opts_out));
+                let is_encrypted = self.generator(folder, generator, kind, options.into_iter().any(opts_out));
+                if is_encrypted && options.iter().all(|it| it["disableNameSuffixHash"] != true) {
+                    self.scan.encrypted_generators.insert(text(&generator["name"]).to_owned());
+                }
             }
         }
         self.scan.variables.extend(variables::required(&own.to_string()));
@@ -247,8 +252,9 @@ impl Walk<'_> {
         Some(own)
     }
 
-    /// Reads the files from which `generator` makes an object of `kind`.
-    fn generator(&mut self, folder: &Path, generator: &Value, kind: &str, has_opted_out: bool) {
+    /// Reads the files from which `generator` makes an object of `kind`. Returns whether Flux will decrypt one.
+    fn generator(&mut self, folder: &Path, generator: &Value, kind: &str, has_opted_out: bool) -> bool {
+        let mut is_encrypted = false;
         let envs = items(&generator["envs"]).iter().chain([&generator["env"]]).map(|it| (text(it), false));
         let files = items(&generator["files"]).iter().map(text);
         let files = files.map(|it| (it.split_once('=').map_or(it, |it| it.1), true));
@@ -257,12 +263,15 @@ impl Walk<'_> {
             let content = self.disk.text(&file).unwrap_or_default();
             if !is_whole || kind == "ConfigMap" {
                 self.refuse_if_encrypted(&file, &content);
+            } else {
+                is_encrypted |= content.contains("ENC[AES256_GCM,");
             }
             // kustomize encodes the data of a Secret before Flux looks for variables.
             if kind == "ConfigMap" && !has_opted_out {
                 self.scan.variables.extend(variables::required(&content));
             }
         }
+        is_encrypted
     }
 
     fn refuse_if_encrypted(&mut self, file: &Path, content: &str) {

@@ -127,13 +127,15 @@ pub(crate) fn registry(url: &str) -> Value {
 pub(crate) fn set_registry(application: &mut Application<'_>, source: &Object) {
     let (from, url) = (&source.spec, text(&source.spec["url"]));
     let mut spec = registry(url);
-    put(&mut spec, "plainHTTP", from["insecure"] == true);
+    put(&mut spec, "plainHTTP", from["insecure"] == true && url.starts_with("oci://"));
     let mut access = json!({});
     put(&mut access, "targetPullSecretName", from["secretRef"]["name"].clone());
     put(&mut access, "targetCertSecretName", from["certSecretRef"]["name"].clone());
     put(&mut access, "targetProxySecretName", from["proxySecretRef"]["name"].clone());
     put(&mut access, "targetServiceAccountName", from["serviceAccountName"].clone());
-    put(&mut access, "targetProvider", from["provider"].as_str().filter(|it| *it != "generic"));
+    // Flux only asks the provider if there is no Secret.
+    let provider = from["provider"].as_str().filter(|it| *it != "generic" && !is_set(&from["secretRef"]));
+    put(&mut access, "targetProvider", provider);
     let host = text(&spec["hostname"]).to_owned();
     if is_set(&access) || without_login(url) != url {
         application.note(format!(
@@ -145,6 +147,13 @@ pub(crate) fn set_registry(application: &mut Application<'_>, source: &Object) {
         if is_set(&access) && source.namespace != flux {
             application.note(format!(
                 "The clusters look for the credentials of {host} in the namespace {flux}. Copy them there"
+            ));
+        }
+        // A HelmRepository also takes `username` and `password`, but the OCIRepository of a Release does not.
+        if let Some(name) = from["secretRef"]["name"].as_str().filter(|_| source.kind == "HelmRepository") {
+            application.note(format!(
+                "The Secret {flux}/{name} must have the type kubernetes.io/dockerconfigjson, because a Release reads no `username` and \
+                 `password`. If it has those, first replace it with `kubectl create secret docker-registry`"
             ));
         }
         for (key, value) in access.as_object().into_iter().flatten() {

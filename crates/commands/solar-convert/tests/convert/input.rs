@@ -11,9 +11,26 @@ fn a_saved_list_is_refused_wherever_it_is_cut_off() {
     let whole = "apiVersion: v1\nitems:\n- apiVersion: helm.toolkit.fluxcd.io/v2beta1\n  kind: HelmRelease\n  metadata:\n    name: web\n  \
                  spec:\n    values:\n      password: \"hunter2\"\nkind: List\n";
     assert_eq!(Cluster::new("prod").add_file(whole), Ok(()));
-    for end in 0..whole.len() {
+    for end in 0..whole.len() - 1 {
         let error = Cluster::new("prod").add_file(&whole[..end]).unwrap_err();
         assert!(!error.contains("hunter"), "{error}");
+    }
+}
+
+#[test]
+fn a_list_needs_no_final_newline_if_something_follows_its_items() {
+    let item = helm_release("web", json!({}));
+    let block = "- apiVersion: v1\n  kind: ConfigMap\n  metadata:\n    name: a";
+    for (content, is_read) in [
+        (format!("items:\n- {item}\nkind: List"), true),
+        (format!("items:\r\n{block}\r\nkind: List\r\nmetadata:\r\n  resourceVersion: \"\""), true),
+        (format!("{} ", json!({ "kind": "List", "items": [item] })), true),
+        (format!("kind: List\nitems:\n{block}"), false),
+        (format!("kind: List\n\"items\":\n# a\n{block}"), false),
+        (format!("items:\n{block}\nkind: List\n---\napiVersion: v1\nkind: Pod\nmetadata:\n  name: a"), false),
+        (format!("items:\n{block}\nkind: List\n---"), false),
+    ] {
+        assert_eq!(Cluster::new("prod").add_file(&content).is_ok(), is_read, "{content}");
     }
 }
 
@@ -23,7 +40,11 @@ fn the_empty_list_that_kubectl_prints_without_a_permission_is_refused() {
         "apiVersion: v1\nitems: []\nkind: List\nmetadata:\n  resourceVersion: \"\"\n",
         r#"{"apiVersion": "v1", "items": [], "kind": "List"}"#,
     ] {
-        assert!(Cluster::new("prod").add_file(list).unwrap_err().contains("lacks a permission"), "{list}");
+        let error = Cluster::new("prod").add_file(list).unwrap_err();
+        assert!(
+            error.contains("lacks a permission") && error.contains("really has no applications"),
+            "{error}"
+        );
     }
 }
 

@@ -4,6 +4,7 @@ mod argo;
 mod fields;
 mod flux;
 mod input;
+mod meaning;
 mod steps;
 
 use std::collections::BTreeMap;
