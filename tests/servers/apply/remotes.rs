@@ -93,6 +93,25 @@ fn a_commit_that_its_branch_has_lost_is_not_applied_but_an_unpushed_one_is() {
 }
 
 #[test]
+fn a_repeated_job_does_not_bring_a_discarded_commit_back() {
+    let Some(mut team) = begin("discarded") else { return };
+    let bad = team.push(2);
+    team.clone_as("runner", &[]);
+    team.clone_as("shallow", &["--depth=1"]);
+    team.job("runner", APPLY).writes(&["web"]);
+    team.repository.git(&["reset", "--hard", "HEAD~"]);
+    team.job("first", &format!("{APPLY} --allow-other-history")).writes(&["web"]);
+    team.git_in("runner", "fetch");
+    for name in ["runner", "shallow"] {
+        team.job(name, APPLY).is_refused(&["no longer on its branch"]);
+    }
+
+    // The team takes the reset back.
+    team.repository.git(&["reset", "--hard", &bad]);
+    team.job("runner", APPLY).writes(&["web"]);
+}
+
+#[test]
 fn a_silent_remote_delays_a_job_and_its_login_stays_secret() {
     let Some(mut team) = begin("silent") else { return };
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();

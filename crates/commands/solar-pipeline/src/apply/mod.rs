@@ -174,7 +174,7 @@ impl Job<'_> {
     ) -> Result<Option<ApplySuccess>, Failure> {
         let mut ledger = self.unless_cancelled(Ledger::when_free(self)).await??;
         let before = ledger.record.clone();
-        let relation = self.unless_cancelled(Box::pin(order::relation(self, before.guard.as_ref()))).await??;
+        let relation = self.unless_cancelled(Box::pin(order::relation(self, &before))).await??;
         match guard::decide(self.set, before.guard.as_ref(), self.origin, relation, self.flags) {
             GuardDecision::Apply => {}
             GuardDecision::Refused(refusals) => return Err(Failure::Refused(refusals)),

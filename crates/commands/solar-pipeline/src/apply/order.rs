@@ -8,12 +8,12 @@ use std::collections::BTreeSet;
 use super::guard::Relation;
 use super::{Job, Line};
 use crate::git::{Branches, Checkout};
-use crate::record::Guard;
+use crate::record::{Guard, Record};
 
 /// A branch that the pipeline may follow.
 #[derive(Clone, Copy, Debug)]
 struct Branch {
-    /// Whether it had HEAD when the clone was last fetched.
+    /// Whether it had HEAD when the clone was last fetched, or when the pipeline applied that.
     had_head: bool,
     has_head: bool,
     has_recorded: bool,
@@ -57,26 +57,32 @@ pub(super) async fn branches(checkout: &Checkout) -> Result<BTreeSet<String>, St
     })
 }
 
-/// Compares HEAD with the commit of the `guard`, if both exist and the result matters.
-pub(super) async fn relation(job: &Job<'_>, guard: Option<&Guard>) -> Result<Option<Relation>, String> {
+/// Compares HEAD with the commit of the `record`, if both exist and the result matters.
+pub(super) async fn relation(job: &Job<'_>, record: &Record) -> Result<Option<Relation>, String> {
+    let guard = record.guard.as_ref();
     let (Some(checkout), Some(head), Some(Guard { commit: Some(recorded), branches: earlier, .. })) =
         (&job.origin.checkout, &job.origin.commit, guard.filter(|_| !job.flags.allow_other_history))
     else {
         return Ok(None);
     };
     let (history, remote) = (in_history(checkout, head, recorded).await?, checkout.remote().await?);
+    let may_be_dropped = job.flags.prune && head != recorded && remote.is_some();
+    // A repeated job may fetch its commit by the hash, so that no branch of the clone has ever had it.
+    let was_applied = may_be_dropped
+        && record.runs.iter().any(|it| it.commit.as_ref() == Some(head) && !record.is_by_hand(it));
+    let deepens = history == Relation::Shallow || was_applied && history == Relation::Contains;
     // A commit that was never pushed cannot have been dropped. A shallow clone may miss it in the branch's history.
     let former = match &remote {
-        Some(remote) if job.flags.prune && head != recorded && !checkout.is_shallow().await? => {
+        Some(remote) if may_be_dropped && (deepens || !checkout.is_shallow().await?) => {
             checkout.branches_with_head(Some(remote)).await?
         }
         _ => BTreeSet::new(),
     };
-    if history == Relation::Diverged || history == Relation::Contains && former.is_empty() {
+    if history == Relation::Diverged || history == Relation::Contains && former.is_empty() && !was_applied {
         return Ok(Some(history));
     }
     let answer = match &remote {
-        Some(remote) => Some(checkout.fetch(remote, earlier, history == Relation::Shallow).await),
+        Some(remote) => Some(checkout.fetch(remote, earlier, deepens).await),
         None => None,
     };
     let now = match answer {
@@ -94,7 +100,7 @@ pub(super) async fn relation(job: &Job<'_>, guard: Option<&Guard>) -> Result<Opt
         let has =
             async |commit: &str| checkout.contains(&now.tips[name], commit).await.map(|it| it == Some(true));
         let (has_head, has_recorded) = (has(head).await?, has(recorded).await?);
-        branches.push(Branch { had_head: former.contains(name), has_head, has_recorded });
+        branches.push(Branch { had_head: was_applied || former.contains(name), has_head, has_recorded });
     }
     Ok(Some(decide(in_history(checkout, head, recorded).await?, &branches)))
 }
