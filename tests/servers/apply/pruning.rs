@@ -145,6 +145,22 @@ fn a_moved_manifest_goes_to_its_new_set_in_either_order_and_a_namesake_does_not_
 }
 
 #[test]
+fn a_copy_from_an_earlier_commit_keeps_an_object_and_an_export_does_not() {
+    let Some(team) = Team::new("copied") else { return };
+    for name in ["api", "db", "web"] {
+        team.release(name, "");
+    }
+    team.merge().gives(0, &["3 created"]);
+    team.repository.write("green/web.yaml", manifest("Release", "web", "values: {team: green}"));
+    team.repository.write("export.json", team.get("Release", "db").to_string());
+    team.merge().writes(&[]);
+    team.remove("db");
+    team.remove("web");
+    team.merge().gives(0, &["green/web.yaml still has", "db pruned", "1 pruned"]);
+    assert_eq!(team.releases(), ["api", "web"]);
+}
+
+#[test]
 fn a_mark_of_another_tool_keeps_an_object_until_it_is_removed() {
     let Some(team) = Team::new("marked") else { return };
     team.write("Target", "edge", TARGET);

@@ -12,7 +12,7 @@ use solar_fleet::Problem;
 use super::api::Mode;
 use super::manifest::Manifest;
 use super::survey::{Leftover, Survey};
-use super::{Job, Line};
+use super::{Job, Line, history};
 use crate::git::Tree;
 use crate::record::{Key, Place, Record};
 use crate::stamp::Stamp;
@@ -24,6 +24,8 @@ const ATTEMPTS: usize = 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
     No,
+    /// It has a UID, so the server has printed it. That may be for a backup, or for `plan --targets`.
+    Export,
     /// It names no namespace, or cannot be parsed. So it may be a namesake of another team, or a template.
     Maybe,
     Yes,
@@ -52,7 +54,13 @@ impl<'a> Content<'a> {
                 return Match::No;
             }
             match it["metadata"]["namespace"].as_str().unwrap_or_default() {
-                namespace if key.namespace.is_empty() || key.namespace == namespace => Match::Yes,
+                namespace if key.namespace.is_empty() || key.namespace == namespace => {
+                    if it["metadata"]["uid"].is_string() {
+                        Match::Export
+                    } else {
+                        Match::Yes
+                    }
+                }
                 "" => Match::Maybe,
                 _ => Match::No,
             }
@@ -65,6 +73,13 @@ impl<'a> Content<'a> {
             }
         }
     }
+}
+
+/// Returns the commit that has last changed an object, or else the oldest recorded one. A move may take several commits, so a
+/// file that is younger than that may be its first half.
+fn last_written<'a>(record: &'a Record, key: &Key) -> Option<&'a str> {
+    let run = history::last_change(record, key).map(|(run, _)| run).or(record.runs.first());
+    run?.commit.as_deref()
 }
 
 /// Returns a file of the commit for each of the `leftovers` that still has a manifest there.
@@ -95,11 +110,13 @@ async fn moved(
             let is_it = match (content.has(key), base) {
                 (Match::No, _) => false,
                 // Only a move makes a doubtful file the manifest. The stamp remembers that for later commits.
-                (Match::Maybe, Some(base)) => {
+                (doubt @ (Match::Export | Match::Maybe), Some(base)) => {
                     Stamp::of(object).is_some_and(|it| it.is_spared)
                         || checkout.has_touched(base, file).await?
+                        || doubt == Match::Maybe
+                            && checkout.has_added(last_written(record, key).unwrap_or(base), file).await?
                 }
-                (Match::Maybe, None) | (Match::Yes, _) => true,
+                (_, None) | (Match::Yes, _) => true,
             };
             if is_it {
                 found.entry(key.clone()).or_insert_with(|| file.clone());
@@ -122,18 +139,21 @@ pub(super) async fn set_aside(
         let why = match (moved.get(key), solar_build::mark_against_pruning(object)) {
             (Some(file), _) => {
                 format!(
-                    "{} still has its manifest. Apply that file with its new set, or delete the file",
+                    "{} still has its manifest. If the object has moved there, apply that file with its new set. If nothing uses the \
+                     file, delete it",
                     file.display()
                 )
             }
-            (None, Some(mark)) => format!("it has {mark}. Remove that from the stored object"),
+            (None, Some(mark)) => {
+                format!("it has {mark}. To have it pruned, remove that from the stored object")
+            }
             (None, None) => {
                 survey.leftovers.push(leftover);
                 continue;
             }
         };
         (job.say)(Line::Warning(format!(
-            "{key} has left the files of set {}, but is not pruned, because {why}. You can also delete the object yourself",
+            "{key} has left the files of set {}, but is not pruned, because {why}. Otherwise, delete the object yourself",
             job.set
         )));
         survey.places.insert(Place::of(key));
@@ -180,6 +200,7 @@ mod tests {
         for (text, expected) in [
             (own.clone(), Match::Yes),
             (format!("{}---\n{own}", secret("name: web")), Match::Yes),
+            (secret("name: web, namespace: fleet, uid: a"), Match::Export),
             (secret("name: web"), Match::Maybe),
             (format!("{own}data: [\n"), Match::Maybe),
             (format!("{own}{}", secret("name: db")), Match::Maybe),

@@ -112,6 +112,13 @@ impl Checkout {
         Ok(String::from_utf8(bytes).ok())
     }
 
+    /// Returns whether the commit `base` lacks `file`. Says yes if git cannot tell.
+    pub(crate) async fn has_added(&self, base: &str, file: &Path) -> Result<bool, String> {
+        let Some(base) = self.resolve(base).await? else { return Ok(true) };
+        let name = format!("{base}:{}", file.display());
+        Ok(self.ask(async |git| git.ask(&["rev-parse", "--quiet", "--verify", &name]).await).await?.is_none())
+    }
+
     /// Returns whether the commits after `base` have added the content of `file`, or removed it from any file. Says yes if git
     /// cannot tell.
     pub(crate) async fn has_touched(&self, base: &str, file: &Path) -> Result<bool, String> {
