@@ -50,7 +50,9 @@ fn common_metadata_reaches_each_object_and_changes_nothing_else() {
         let git = flux("source", "GitRepository", &json!({ "url": "https://git.example/apps" }));
         repository.write("prod.json", json!({ "kind": "List", "items": [git, application] }).to_string());
         let run = |line: &str| {
-            repository.output(env!("CARGO_BIN_EXE_solar-controller"), &line.split(' ').collect::<Vec<_>>())
+            let mut command = repository.command(env!("CARGO_BIN_EXE_solar-controller"));
+            let output = command.args(line.split(' ')).output().unwrap();
+            super::text(&[output.stdout, output.stderr].concat())
         };
         let report = run("convert -f prod.json --repository https://git.example/apps=. -o fleet");
         assert!(report.contains("1 converted"), "{report}");
