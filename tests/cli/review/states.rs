@@ -407,3 +407,20 @@ fn a_release_whose_manifest_moves_out_of_the_paths_stays() {
     repository.replace("team/web.yaml", r#""name":"web""#, r#""name":"shop""#);
     run().is(1, &["3 to UNINSTALL"]);
 }
+
+#[test]
+fn a_deleted_release_stays_while_another_file_of_the_commit_has_its_manifest() {
+    for (namespace, code, expected) in [
+        (json!("fleet"), 0, "because old/web.yaml still has its manifest"),
+        (json!("team"), 1, "3 to UNINSTALL"),
+        (json!(null), 1, "3 to UNINSTALL"),
+    ] {
+        let Some(repository) = with_web(json!({})) else { return };
+        let metadata = json!({ "name": "web", "namespace": namespace });
+        let copy = json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": "Release", "metadata": metadata });
+        repository.write("old/web.yaml", copy.to_string());
+        repository.commit("Keep a copy");
+        repository.git(&["rm", "--quiet", "fleet/web.yaml"]);
+        plan(&repository, "--fail-on uninstall").is(code, &[expected]);
+    }
+}

@@ -10,19 +10,26 @@ use solar_process::git::{self, Git};
 
 use crate::folders::name_of;
 
-/// Returns the objects of the files that git has seen change since `revision`, and that the build has not `read`. Untracked
-/// files do not count, because `apply` only searches the commit. If git fails, the plan shows a move as a deletion.
-pub(super) fn changed_elsewhere(revision: &str, path: &Path, read: &Reads) -> Option<Vec<Object>> {
+/// Returns the manifests in tracked files that the build has not `read`. Untracked files do not count, because `apply` only searches
+/// the commit. A manifest without a namespace may be a namesake, and one with a UID is an export. So these only count if their file
+/// has changed since `revision`. If git fails, the plan shows a move as a deletion.
+pub(super) fn elsewhere(revision: &str, path: &Path, read: &Reads) -> Option<Vec<Object>> {
     let top = git::top(&std::path::absolute(path).ok()?.ancestors().find_map(|it| it.canonicalize().ok())?)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
     let diff = ["diff-index", "--cached", "-z", "--name-only", "--end-of-options", revision, "--"];
-    let listed = runtime.block_on(Git::at(&top).ask(&diff)).ok()??;
+    let search = ["grep", "--cached", "-z", "-l", "-F", "-e", solar_api::GROUP];
+    let [changed, with_own_kinds] = [&diff[..], &search]
+        .map(|it| runtime.block_on(Git::at(&top).ask(it)).ok().flatten().unwrap_or_default());
+    let changed: BTreeSet<_> = changed.split('\0').collect();
+    let is_certain = |it: &Value| it["metadata"]["namespace"].is_string() && it["metadata"]["uid"].is_null();
     let mut objects = Vec::new();
-    for file in listed.split('\0').filter(|it| is_manifest(Path::new(it))) {
+    for file in
+        (&changed | &with_own_kinds.split('\0').collect()).into_iter().filter(|it| is_manifest(Path::new(it)))
+    {
         let path = top.join(file);
         if !path.is_symlink() && !read.files.contains(&path) {
             let values = solar_input::text(&path).ok().and_then(|it| solar_input::objects(&it).ok());
-            let values = values.into_iter().flatten();
+            let values = values.into_iter().flatten().filter(|it| changed.contains(file) || is_certain(it));
             objects.extend(values.map(|value| Object { file: file.to_owned(), value, chart: None }));
         }
     }

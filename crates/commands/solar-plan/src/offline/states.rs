@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use solar_build::{BuildResult, Commit, Object, Sources};
 use tokio_util::sync::CancellationToken;
 
-use super::spared::changed_elsewhere;
+use super::spared;
 use crate::{Place, Request};
 
 /// If the earlier commit cannot be built, this many of its ancestors are tried.
@@ -81,7 +81,7 @@ impl States {
         warnings.extend(outcome.warnings.into_iter().filter(|it| !old.warnings.contains(it)));
         warnings.extend(outcome.unfrozen);
         let new = outcome.objects?;
-        let unread = request.from_git.and_then(|it| changed_elsewhere(it, &request.files[0], &outcome.read));
+        let unread = request.from_git.and_then(|it| spared::elsewhere(it, &request.files[0], &outcome.read));
 
         // The change may be the correction. A state that cannot be built was never applied.
         if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
