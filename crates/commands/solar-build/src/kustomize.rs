@@ -61,6 +61,12 @@ pub(crate) fn build(
 
 /// Runs kustomize on `folder`, whose [`Inputs`] must have been checked.
 pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, String> {
+    solar_input::objects(&printed(context, folder)?)
+        .map_err(|why| format!("in the output of kustomize, {why}"))
+}
+
+/// Like [`run`], for the text that kustomize prints.
+pub(crate) fn printed(context: &Context<'_>, folder: &Path) -> Result<String, String> {
     let run = |program: &str, verb: &str| {
         let mut command = Command::new(program);
         context.programs.run(command.args([verb, "--load-restrictor", "LoadRestrictionsNone"]).arg(folder))
@@ -72,8 +78,7 @@ pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, St
     let printed = printed.map_err(|why| {
         without_quotes(&why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"))
     })?;
-    solar_input::objects(&String::from_utf8_lossy(&printed))
-        .map_err(|why| format!("in the output of kustomize, {why}"))
+    Ok(String::from_utf8_lossy(&printed).into_owned())
 }
 
 /// An encrypted file in a place from which a chart can deliver it.
@@ -102,6 +107,11 @@ impl Inputs {
         let mut walk = Walk { context, seen: BTreeSet::new(), found: Self::default() };
         walk.kustomization(folder, None);
         walk.found
+    }
+
+    /// Returns why kustomize must not run, whatever becomes of the encrypted files.
+    pub fn into_first_error(self) -> Option<String> {
+        self.errors.into_iter().next()
     }
 
     /// Passes on the warnings, and fails if kustomize must not run, or if an encrypted file is left.
@@ -177,7 +187,7 @@ fn paths(kustomization: &Value) -> Vec<(&'static str, Role, &str)> {
     paths
 }
 
-fn is_remote(path: &str) -> bool {
+pub(crate) fn is_remote(path: &str) -> bool {
     let is_scp = path.split_once(':').is_some_and(|(host, _)| host.contains('@') && !host.contains('/'));
     path.contains("://") || is_scp || path.starts_with("github.com/") || path.starts_with("github.com:")
 }

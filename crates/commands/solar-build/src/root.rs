@@ -1,5 +1,6 @@
 //! Decides which files a build may read: those below the root that git does not ignore.
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 use std::sync::Mutex;
@@ -17,6 +18,8 @@ pub(crate) struct Root {
     ignored: BTreeSet<PathBuf>,
     /// What the commit has, and the checkout lacks.
     absent: BTreeSet<PathBuf>,
+    /// A temporary folder that counts as the root, too.
+    stand_in: Option<PathBuf>,
     /// What was resolved and listed so far.
     pub reads: Mutex<Reads>,
 }
@@ -48,7 +51,17 @@ pub(crate) fn join(base: &Path, relative: &Path) -> PathBuf {
 impl Root {
     /// `path` has no links.
     pub fn new(path: PathBuf, ignored: BTreeSet<PathBuf>, absent: BTreeSet<PathBuf>) -> Self {
-        Self { path, ignored, absent, reads: Mutex::default() }
+        Self { path, ignored, absent, stand_in: None, reads: Mutex::default() }
+    }
+
+    pub fn with_stand_in(self, folder: &Path) -> Self {
+        Self { stand_in: Some(folder.to_owned()), ..self }
+    }
+
+    /// Returns the path for which `path` stands.
+    fn original<'a>(&self, path: &'a Path) -> Cow<'a, Path> {
+        let inner = self.stand_in.as_ref().and_then(|it| path.strip_prefix(it).ok());
+        inner.map_or(path.into(), |it| self.path.join(it).into())
     }
 
     /// Fails if the checkout lacks a part of `folder`, whose objects would be taken for deleted.
@@ -68,6 +81,7 @@ impl Root {
 
     /// Returns `path` from the root, which is the same on every machine.
     pub fn show(&self, path: &Path) -> String {
+        let path = &*self.original(path);
         match path.strip_prefix(&self.path) {
             Ok(inner) if inner.as_os_str().is_empty() => ".".to_owned(),
             inner => inner.unwrap_or(path).display().to_string(),
@@ -75,7 +89,10 @@ impl Root {
     }
 
     pub fn is_ignored(&self, path: &Path) -> bool {
-        path.ancestors().any(|it| self.ignored.contains(it) || it.ends_with(".git"))
+        // Nobody has decided yet whether a draft is committed.
+        let is_draft = self.stand_in.as_ref().is_some_and(|it| path.starts_with(it)) && !path.is_symlink();
+        !is_draft
+            && self.original(path).ancestors().any(|it| self.ignored.contains(it) || it.ends_with(".git"))
     }
 
     /// Returns the path without links of what `relative` names in the folder `base`. It then counts as read.
@@ -104,7 +121,7 @@ impl Root {
             io::ErrorKind::NotFound => format!("{shown} does not exist"),
             _ => format!("{shown} cannot be read: {error}"),
         })?;
-        if !real.starts_with(&self.path) {
+        if !self.original(&real).starts_with(&self.path) {
             let how = if path.starts_with(&self.path) { "is a link that leads" } else { "lies" };
             return Err(format!(
                 "{shown} {how} outside the root {}: move it there, or name another root with --root",

@@ -95,7 +95,7 @@ fn uses(value: &Value) -> Vec<Use<'_>> {
 }
 
 /// Returns the template of an object that replaces its Pods when that changes, such as a Deployment or Argo's Rollout.
-fn pod_template<'a>(key: &Key, Object { role, value }: &'a Object) -> Option<&'a Value> {
+pub(crate) fn pod_template<'a>(key: &Key, Object { role, value }: &'a Object) -> Option<&'a Value> {
     let (spec, kind) = (&value["spec"], key.kind.as_str());
     let keeps_pods = kind.ends_with("Job") || ["ReplicaSet", "ReplicationController"].contains(&kind);
     let has_pods = !spec["selector"].is_null() && spec["template"]["spec"]["containers"].is_array();
@@ -105,8 +105,12 @@ fn pod_template<'a>(key: &Key, Object { role, value }: &'a Object) -> Option<&'a
 /// Returns whether a Pod template among `objects` uses the Secret with this `namespace` and `name`.
 pub(crate) fn uses_secret(objects: &Objects, namespace: &str, name: &str) -> bool {
     let owners = objects.iter().filter(|(key, _)| key.namespace == namespace);
-    let templates = owners.filter_map(|(key, object)| pod_template(key, object));
-    templates.flat_map(|it| uses(&it["spec"])).any(|it| it.kind == "Secret" && it.name == name)
+    owners.filter_map(|(key, object)| pod_template(key, object)).any(|it| names_secret(it, name))
+}
+
+/// Returns whether a Pod `template` uses the Secret `name`.
+pub(crate) fn names_secret(template: &Value, name: &str) -> bool {
+    uses(&template["spec"]).iter().any(|it| it.kind == "Secret" && it.name == name)
 }
 
 fn entries(config: &Value) -> BTreeMap<&str, &Value> {

@@ -7,7 +7,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use kyaml::Node;
 
-type Files = BTreeMap<String, Vec<u8>>;
+pub(crate) type Files = BTreeMap<String, Vec<u8>>;
 
 const REVISION: &str = ".Release.Revision";
 
@@ -30,10 +30,17 @@ fn pack(files: &Files, edit: &dyn Fn(&str, &str) -> Option<String>) -> Option<By
 
 /// Returns the chart with a digest in its `version`, as Flux installs it.
 pub(crate) fn with_digest(files: &Files, version: &str) -> Option<Bytes> {
-    let version = format!("{}+0123456789ab", version.trim_start_matches('v').split('+').next()?);
+    with_version(files, &version_with_digest(version))
+}
+
+pub(crate) fn version_with_digest(version: &str) -> String {
+    format!("{}+0123456789ab", version.trim_start_matches('v').split('+').next().unwrap_or_default())
+}
+
+pub(crate) fn with_version(files: &Files, version: &str) -> Option<Bytes> {
     pack(files, &|path, text| {
         let mut documents = (path == "Chart.yaml").then(|| kyaml::parse(text))?.ok()?;
-        documents.first_mut()?.root.set("version", Node::string(&version));
+        documents.first_mut()?.root.set("version", Node::string(version));
         Some(kyaml::print(&documents))
     })
 }

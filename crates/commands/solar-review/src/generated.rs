@@ -6,7 +6,7 @@ use crate::claims;
 use crate::objects::{Key, Objects};
 
 /// Returns a name without its hash: that of kustomize, or a part of a checksum.
-fn stem(name: &str) -> Option<&str> {
+pub(crate) fn stem(name: &str) -> Option<&str> {
     let (stem, hash) = name.rsplit_once('-')?;
     let is_of_kustomize = hash.len() == 10 && hash.chars().all(|it| "2456789bcdfghkmt".contains(it));
     (is_of_kustomize || hash.len() >= 6 && hash.chars().all(|it| it.is_ascii_hexdigit())).then_some(stem)

@@ -27,6 +27,7 @@ mod sample;
 mod secrets;
 mod shared;
 mod summary;
+pub mod takeover;
 pub mod text;
 mod upgrade;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use solar_api::CrdPolicy;
+use solar_api::{CrdPolicy, JsonObject};
 
 use crate::faults::{self, Apis, Fault};
 use crate::gains::{Extent, Gains};
@@ -23,6 +23,15 @@ pub(crate) struct Occasion {
     pub is_next_revision: bool,
 }
 
+/// What only the comparison with another tool needs.
+#[derive(Default)]
+pub(crate) struct Extras<'a> {
+    /// Each is a flag such as `--set`, a name and a value.
+    pub parameters: &'a [[String; 3]],
+    /// Whether to return the objects as Flux prints them again.
+    pub is_reprinted: bool,
+}
+
 /// One side of a workload.
 pub(crate) struct Rendering {
     pub objects: Objects,
@@ -36,7 +45,7 @@ pub(crate) async fn objects(
     helm: &Helm<'_>,
     kinds: &[String],
     chart: &Chart,
-    (side, Occasion { is_upgrade, is_next_revision }): (&Side, Occasion),
+    (side, Occasion { is_upgrade, is_next_revision }, extras): (&Side, Occasion, &Extras<'_>),
     gains: Option<&Gains<'_>>,
 ) -> Result<Rendering, Failure> {
     let (setup, settings) = (&side.setup, &side.setup.settings);
@@ -49,10 +58,14 @@ pub(crate) async fn objects(
         decrypts: settings.decryption.is_some(),
     };
     let mut prepared = helm.prepare(&installation)?;
-    prepared.workplace.private = Private::of(&installation.values);
+    let parameters: JsonObject =
+        extras.parameters.iter().map(|[_, name, it]| (name.clone(), (&**it).into())).collect();
+    let parameters = serde_json::Value::from(parameters).to_string();
+    prepared.workplace.private = Private::of(&[&installation.values[..], &[&parameters]].concat());
     let paths = settings.values_from.iter().filter_map(|it| it.target_path.as_ref());
     let flags: Vec<String> = paths
         .map(|path| format!("--set-string={path}={FROM_CLUSTER}"))
+        .chain(extras.parameters.iter().map(|[flag, name, value]| format!("{flag}={name}={value}")))
         .chain(kinds.iter().chain([&faults::built_in()]).map(|kind| format!("--api-versions={kind}")))
         .chain(chart.has_remote_schema.then(|| SKIP_SCHEMA.to_owned()))
         .chain(is_upgrade.then(|| "--is-upgrade".to_owned()))
@@ -60,7 +73,11 @@ pub(crate) async fn objects(
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
 
     let first = prepared.template(&flags).await?;
-    let templated = parse(&first).map(objects::flatten);
+    let read = |output: &[u8]| {
+        let reprinted = extras.is_reprinted.then(|| faults::print_as_flux(output));
+        parse(reprinted.as_deref().unwrap_or(output)).map(objects::flatten)
+    };
+    let templated = read(&first);
     if let (Some(gains), Ok(objects)) = (gains.filter(|_| !chart.may_have_crds), &templated)
         && !gains.concern(setup, &objects.iter().map(Key::of).collect::<Vec<_>>(), Extent::Sample)
     {
@@ -87,7 +104,7 @@ pub(crate) async fn objects(
     let mut templated = templated?;
     let mut checked =
         if on_cluster == first { templated.clone() } else { objects::flatten(parse(&on_cluster)?) };
-    let mut definitions = if first == second { templated.clone() } else { objects::flatten(parse(&second)?) };
+    let mut definitions = if first == second { templated.clone() } else { read(&second)? };
     let mut again = definitions.split_off(definitions.len().saturating_sub(templated.len()));
     if !templated.iter().map(|it| &it["kind"]).eq(again.iter().map(|it| &it["kind"])) {
         return Err(Failure::Broken("its chart gives other kinds of objects each time".to_owned()));

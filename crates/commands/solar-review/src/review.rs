@@ -16,7 +16,7 @@ use crate::gains::Gains;
 use crate::helm::Helm;
 use crate::objects::{Key, Objects, Role, random_paths};
 use crate::program::Failure;
-use crate::render::{Occasion, Rendering};
+use crate::render::{Extras, Occasion, Rendering};
 use crate::shared::{self, Rendered};
 use crate::summary::{self, Comparison, JobResult, Part};
 use crate::{
@@ -188,7 +188,7 @@ impl Reviewer<'_> {
                 &self.options.helm,
                 self.options.api_versions,
                 chart,
-                (side, occasion),
+                (side, occasion, &Extras::default()),
                 self.gains,
             )
             .await

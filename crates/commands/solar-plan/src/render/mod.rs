@@ -3,6 +3,7 @@
 mod charts;
 mod residents;
 mod revisions;
+pub mod takeovers;
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;

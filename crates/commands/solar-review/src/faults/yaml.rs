@@ -30,6 +30,23 @@ pub(crate) fn read_as_flux(output: &[u8]) -> (Vec<u8>, Vec<Fault>) {
     (parts.join("\n---\n").into_bytes(), found)
 }
 
+/// Returns `output` as Flux prints it again. That changes words such as `yes`, and some folded text.
+pub(crate) fn print_as_flux(output: &[u8]) -> Vec<u8> {
+    let print = |part: &str| {
+        let mut documents = kyaml::parse(&format!("{part}\n")).unwrap_or_default();
+        for document in &mut documents {
+            quote_words(&mut document.root);
+        }
+        if documents.is_empty() { part.to_owned() } else { kyaml::print(&documents) }
+    };
+    String::from_utf8_lossy(output)
+        .split("\n---\n")
+        .map(print)
+        .collect::<Vec<_>>()
+        .join("\n---\n")
+        .into_bytes()
+}
+
 /// Returns how many words it has quoted.
 fn quote_words(node: &mut Node) -> usize {
     if node.is_scalar() && node.style == Style::Plain && !node.explicit_tag && is_old_boolean(&node.value) {

@@ -1,0 +1,170 @@
+//! Builds Releases whose files are not written yet. Each succeeds or fails by itself.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+
+use serde_json::Value;
+use solar_process::git::top;
+
+use crate::context::Context;
+use crate::defaults::Finder;
+use crate::git::WorkTree;
+use crate::mirror::Mirror;
+use crate::programs::Programs;
+use crate::release::{Origin, Request};
+use crate::root::Root;
+use crate::{Access, Object, Options, helm, kustomize, parallel};
+
+/// What to build. All paths are absolute, and have no `..`.
+pub struct Drafts<'a> {
+    /// The folder into which the files will be written.
+    pub folder: &'a Path,
+    /// The other folders that may be read.
+    pub sources: &'a [PathBuf],
+    /// The files, with their texts.
+    pub files: &'a [(PathBuf, &'a str)],
+    /// The Releases, each with its file.
+    pub releases: &'a [(PathBuf, Value)],
+    /// Folders to run kustomize on, each with the kustomization that takes the place of its own.
+    pub kustomizations: &'a [(PathBuf, Value)],
+}
+
+/// Why a Release was not built. Each variant has a sentence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Unbuilt {
+    /// No machine could build it.
+    Faulty(String),
+    /// This machine lacks a program, or cannot reach a dependency or a base.
+    OutOfReach(String),
+}
+
+/// The results, in the order of the [`Drafts`].
+pub struct Results {
+    /// The Releases with their charts.
+    pub releases: Vec<Result<Object, Unbuilt>>,
+    /// What kustomize has printed.
+    pub kustomized: Vec<Result<String, String>>,
+}
+
+/// Builds `drafts` as [`build`](crate::build) will once they are written. It only writes temporary files.
+///
+/// Of the `options`, it reads the timeout, the cancellation and the progress.
+pub fn build(drafts: &Drafts<'_>, options: &Options<'_>, access: Access<'_>) -> Result<Results, String> {
+    let programs = Programs::new(options.timeout, options.cancel.clone())?;
+    let checkout = top(drafts.folder).map(|top| WorkTree::read(top, &programs)).transpose()?;
+    let checkout_top = checkout.as_ref().map(|it| it.top.clone());
+    let named = drafts.sources.iter().cloned().chain(checkout_top.clone()).chain([drafts.folder.to_owned()]);
+    let places: Vec<_> = named.flat_map(|it| it.canonicalize().into_iter().chain([it])).collect();
+    let mut above = drafts.folder.ancestors().filter(|it| it.is_dir());
+    let path = above.find(|it| places.iter().all(|place| place.starts_with(it))).unwrap_or(Path::new("/"));
+    let mirror = Mirror::of(path)?;
+    drafts.files.iter().try_for_each(|(file, text)| mirror.put(file, text))?;
+    let (ignored, absent) = checkout.map(|it| (it.ignored, it.absent)).unwrap_or_default();
+    let context = &Context {
+        root: Root::new(path.to_owned(), ignored, absent).with_stand_in(mirror.top()),
+        programs: &programs,
+        access,
+        dependencies: helm::Dependencies::default(),
+        values_files: Mutex::default(),
+        used: Mutex::default(),
+        warnings: Mutex::default(),
+    };
+
+    let (mut finder, mut requests) = (Finder::new(&context.root, checkout_top.as_deref()), Vec::new());
+    for (file, release) in drafts.releases {
+        let real = mirror.place(file)?;
+        let origin = |beside: &Path| Origin {
+            name: context.root.show(file),
+            real: real.clone(),
+            folder: beside.parent().unwrap_or(path).to_owned(),
+        };
+        let merged = finder.merge(&origin(file), release.clone()).unwrap_or_default();
+        requests.push(Request::read(context, &origin(&real), merged, None));
+    }
+    if let Some(why) = finder.outcome.errors.pop_first() {
+        return Err(why);
+    }
+    let recipes: BTreeSet<_> = requests.iter().filter_map(Request::recipe).cloned().collect();
+    let recipes = Vec::from_iter(recipes);
+    let (done, all) = (AtomicUsize::new(0), recipes.len() + drafts.kustomizations.len());
+    let count = || (options.progress)(done.fetch_add(1, Ordering::Relaxed) + 1, all);
+    let packages = parallel::map(&recipes, |recipe| {
+        let package = recipe.build(context).map(Arc::new);
+        count();
+        package
+    });
+    let packages: BTreeMap<_, _> = recipes.into_iter().zip(packages).collect();
+    let kustomized = parallel::map(drafts.kustomizations, |(folder, kustomization)| {
+        let printed = kustomize_with(context, folder, kustomization);
+        count();
+        printed
+    });
+    let finish = |request: Request| {
+        let built = request.finish(context, &packages, None);
+        built.map_err(|errors| unbuilt(errors.iter().map(|it| mirror.translate(it))))
+    };
+    Ok(Results { releases: requests.into_iter().map(finish).collect(), kustomized })
+}
+
+fn kustomize_with(context: &Context<'_>, folder: &Path, kustomization: &Value) -> Result<String, String> {
+    let mirror = Mirror::of(context.root.path())?;
+    let name = kustomize::file_in(folder).unwrap_or(kustomize::FILES[0]);
+    mirror.put(&folder.join(name), &kustomization.to_string())?;
+    let own = Context {
+        root: Root::new(context.root.path().to_owned(), BTreeSet::new(), BTreeSet::new())
+            .with_stand_in(mirror.top()),
+        dependencies: helm::Dependencies::default(),
+        values_files: Mutex::default(),
+        used: Mutex::default(),
+        warnings: Mutex::default(),
+        ..*context
+    };
+    let place = mirror.place(folder)?;
+    let fault = kustomize::Inputs::of(&own, &place).into_first_error();
+    fault.map_or_else(|| kustomize::printed(&own, &place), Err).map_err(|why| mirror.translate(&why))
+}
+
+/// Returns the most telling of the `errors` of one Release, without the name of that Release.
+fn unbuilt(errors: impl Iterator<Item = String>) -> Unbuilt {
+    let cause = |why: String| why.split_once("spec.chart.url: ").map_or(&*why, |it| it.1).to_owned();
+    let (distant, faults): (Vec<_>, Vec<_>) = errors.map(cause).partition(|it| is_out_of_reach(it));
+    match faults.into_iter().next() {
+        Some(why) => Unbuilt::Faulty(why),
+        None => Unbuilt::OutOfReach(distant.into_iter().next().unwrap_or_default()),
+    }
+}
+
+fn is_out_of_reach(why: &str) -> bool {
+    let Some((before, said)) = why.split_once("` has failed: ") else {
+        let signs = ["on the PATH", "has not finished within", "cannot be run", "was interrupted"];
+        return signs.iter().any(|it| why.contains(it));
+    };
+    let mut quoted = said.split('\'').filter(|it| !it.contains(' '));
+    before.contains(": the dependency ") || !before.ends_with("`helm") && quoted.any(kustomize::is_remote)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_a_missing_program_or_a_failed_download_is_out_of_reach() {
+        for (why, expected) in [
+            ("a: neither `kustomize` nor `kubectl` is on the PATH: install one of them", true),
+            ("a: `helm` has not finished within 120s, and was stopped (--timeout)", true),
+            ("a/Chart.yaml: the dependency b: `helm` has failed: connection refused", true),
+            (
+                "a: `kustomize` has failed: accumulating resources from 'https://git.example/b': no route",
+                true,
+            ),
+            ("a: `kustomize` has failed: accumulating resources from '../b': no matches for Id", false),
+            ("a: `helm` has failed: validation: chart.metadata.name is required", false),
+            (
+                "a/Chart.yaml: the dependency b: its folder gives b-1.0.0.tgz, and not the version 2.0.0",
+                false,
+            ),
+        ] {
+            assert_eq!(super::is_out_of_reach(why), expected, "{why}");
+        }
+    }
+}
