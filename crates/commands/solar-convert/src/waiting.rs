@@ -73,7 +73,8 @@ pub(crate) fn helm_release(application: &mut Application<'_>) {
         "" | "poller" => {}
         "legacy" => legacy(application),
         name => {
-            application.set_aside(format!("spec.waitStrategy {name} is unknown. Find out whether it matters"))
+            application
+                .set_aside(format!("spec.waitStrategy {name} is unknown. Find out whether it matters"));
         }
     }
 }
