@@ -1,0 +1,82 @@
+//! The file of defaults that applies to the output.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use solar_build::defaults::{FILE, KIND};
+use solar_input::documents;
+
+use crate::application::Application;
+use crate::checkout::relative;
+use crate::json::{fields, is_set, items, text};
+use crate::layout::Entries;
+use crate::{Disk, Options};
+
+#[derive(Debug, Default)]
+pub(crate) struct Defaults {
+    /// Its path, as seen from the working directory.
+    pub file: String,
+    /// Null if no file applies.
+    pub spec: Value,
+}
+
+impl Defaults {
+    /// Returns the nearest file, as `build` finds it. That also names the faults in it.
+    pub fn find(options: &Options, disk: &dyn Disk) -> Self {
+        for folder in options.output.join("releases").ancestors() {
+            let file = folder.join(FILE);
+            let found = documents(&disk.text(&file).unwrap_or_default()).unwrap_or_default();
+            if let Some(mut document) = found.into_iter().find(|it| it["kind"] == KIND) {
+                return Self { file: relative(&options.directory, &file), spec: document["spec"].take() };
+            }
+            if disk.list(folder).unwrap_or_default().iter().any(|it| it.0 == ".git") {
+                break;
+            }
+        }
+        Self::default()
+    }
+
+    /// Returns whether it has stages, which those of a Release would replace.
+    pub fn has_stages(&self) -> bool {
+        is_set(&self.spec["rollout"]["stages"])
+    }
+
+    /// Returns what the file means for the Releases of the `moving` applications.
+    pub fn entries(&self, moving: &[&Application<'_>], options: &Options) -> Entries {
+        let mut entries = Entries::new();
+        let mut add = |what: String, item: &str| entries.entry(what).or_default().insert(item.to_owned());
+        for (field, value) in fields(&self.spec) {
+            let pointer = format!("/{}", field.replace('.', "/"));
+            let own = |it: &&Application<'_>| match &*field {
+                "deletionPolicy" => Some(Value::from("Keep")),
+                _ => it.spec.pointer(&pointer).cloned(),
+            };
+            // To keep all kinds is to keep those of the file.
+            let differs = |own: &Value| own != value && !(field == "helm.keep" && own[0] == "*");
+            if moving.iter().filter_map(own).any(|it| differs(&it)) {
+                add(
+                    "Some Releases set these fields themselves, to keep the old behaviour".to_owned(),
+                    &field,
+                );
+            }
+            if moving.iter().any(|it| own(it).is_none()) {
+                add("The Releases get these fields from it".to_owned(), &field);
+            }
+        }
+        if let Some(canary) = options.canary.as_ref().filter(|_| self.has_stages() && !moving.is_empty()) {
+            let selector = &self.spec["rollout"]["stages"][0]["targetSelector"];
+            let labels = selector["matchLabels"].as_object().into_iter().flatten();
+            let mut needed: BTreeSet<_> =
+                labels.map(|(key, value)| format!("{key}={}", text(value))).collect();
+            needed.extend(items(&selector["matchExpressions"]).iter().map(Value::to_string));
+            let what = format!(
+                "Its stages apply, so --canary adds none. For {canary} to go first, that Target needs"
+            );
+            if needed.is_empty() {
+                needed.insert("a first stage with a `targetSelector` in that file".to_owned());
+            }
+            entries.insert(what, needed);
+        }
+        entries
+    }
+}
