@@ -86,12 +86,14 @@ impl<'a> Recipe<'a> {
         Some(settings)
     }
 
-    /// Returns the paths in the overrides for `target` whose selectors `other` does not have.
-    fn only_selected(&self, other: &Self, target: &CachedTarget) -> Settings {
+    /// Returns the paths in the overrides for `target` whose selectors `other` does not have, and none of the `peers` matches.
+    fn only_selected(&self, other: &Self, target: &CachedTarget, peers: &[&CachedTarget]) -> Settings {
         let mut settings = Settings::new();
         for api::Override { target_selector, values, .. } in &self.spec.overrides {
-            if selector::matches(target_selector, &target.labels) == Ok(true)
+            let selects = |it: &CachedTarget| selector::matches(target_selector, &it.labels) == Ok(true);
+            if selects(target)
                 && other.spec.overrides.iter().all(|it| it.target_selector != *target_selector)
+                && !peers.iter().any(|it| selects(it))
             {
                 flatten("values.", values, &mut settings);
             }
@@ -131,10 +133,17 @@ struct Step<'a> {
     name: &'a ObjectName,
     wanted: Recipe<'a>,
     extent: Extent,
+    /// The Targets that were bound before.
+    peers: Vec<&'a CachedTarget>,
 }
 
 impl<'a> Step<'a> {
-    fn new(name: &'a ObjectName, stored: &ReleaseSpec, wanted: &'a ReleaseSpec) -> Self {
+    fn new(
+        name: &'a ObjectName,
+        stored: &ReleaseSpec,
+        wanted: &'a ReleaseSpec,
+        peers: Vec<&'a CachedTarget>,
+    ) -> Self {
         let extent = if identity(stored) == identity(wanted) {
             Extent::Nothing
         } else if identity(&without_values(stored)) == identity(&without_values(wanted)) {
@@ -142,7 +151,7 @@ impl<'a> Step<'a> {
         } else {
             Extent::More
         };
-        Self { name, wanted: Recipe::of(wanted), extent }
+        Self { name, wanted: Recipe::of(wanted), extent, peers }
     }
 
     /// Decides for a Target that has the revision `running`, or gets it if it had no state `before`.
@@ -152,12 +161,17 @@ impl<'a> Step<'a> {
         let interim = running.values(self.name, after);
         let Some(before) = before else {
             let Some(interim) = interim else { return State::Harmless };
-            let mut meant = self.wanted.only_selected(running, after.target);
-            meant.extend(running.only_selected(&self.wanted, after.target));
+            let meant = if self.extent == Extent::Nothing {
+                // The Target may wait for an earlier commit together with its peers, but must not lack an override of its own.
+                self.wanted.only_selected(running, after.target, &self.peers)
+            } else {
+                let mut both = self.wanted.only_selected(running, after.target, &[]);
+                both.extend(running.only_selected(&self.wanted, after.target, &[]));
+                both
+            };
             let mut paths = differing(&interim, &new);
             paths.retain(|it| meant.contains_key(it));
-            let is_harmless = paths.is_empty() || self.extent == Extent::Nothing;
-            return if is_harmless { State::Harmless } else { State::Unprepared(paths) };
+            return if paths.is_empty() { State::Harmless } else { State::Unprepared(paths) };
         };
         let old = running.values(self.name, before);
         if old == interim {
@@ -196,7 +210,10 @@ impl Findings {
         (name, stored, wanted): (&ObjectName, &api::Release, &ReleaseSpec),
         targets: impl Iterator<Item = (Option<Facts<'a>>, Facts<'a>)>,
     ) {
-        let mut targets = targets.filter(|(old, new)| !old.is_some_and(|it| it.is_like(new))).peekable();
+        let targets: Vec<_> = targets.collect();
+        let peers = targets.iter().filter_map(|(old, _)| old.map(|it| it.target)).collect();
+        let mut targets =
+            targets.into_iter().filter(|(old, new)| !old.is_some_and(|it| it.is_like(new))).peekable();
         if targets.peek().is_none() {
             return;
         }
@@ -205,7 +222,7 @@ impl Findings {
         });
         let state = stored.status.as_ref().and_then(|it| it.rollout.as_ref());
         let stable = state.map(|it| rollout::name(name, &it.stable));
-        let (step, mut recipes) = (Step::new(name, &stored.spec, wanted), BTreeMap::new());
+        let (step, mut recipes) = (Step::new(name, &stored.spec, wanted, peers), BTreeMap::new());
         // A return to the stable revision reaches all Targets at once.
         let stable_spec = stable.as_ref().and_then(|it| revisions.get(it));
         if step.extent != Extent::Nothing && stable_spec.is_some_and(|it| identity(it) == identity(wanted)) {

@@ -30,7 +30,8 @@ fn selects(label: &str) -> String {
 
 #[test]
 fn the_running_revision_with_the_new_target_must_give_the_old_or_the_new_state() {
-    let (a, b) = (&*selects("a"), &*selects("b"));
+    let (a, b, shared) = (&*selects("a"), &*selects("b"), &*selects("peer"));
+    let peer = target("peer: live");
     let reads = |from: &str, optional: bool| {
         format!("valuesFromTarget: [{{from: {from}, to: db, optional: {optional}}}]")
     };
@@ -58,11 +59,14 @@ fn the_running_revision_with_the_new_target_must_give_the_old_or_the_new_state()
         (a, a, b, None, "a: live", "Unprepared db"),
         (a, a, b, None, "a: live, b: live", "Harmless"),
         (a, a, &bumped(&scaled(a)), None, "a: live", "Harmless"),
-        (a, b, b, None, "b: live", "Harmless"),
+        (a, b, b, None, "b: live", "Unprepared db"),
+        (a, b, b, None, "a: live", "Harmless"),
+        (a, shared, shared, None, "peer: live", "Harmless"),
+        (a, a, shared, None, "peer: live", "Unprepared db"),
     ] {
         let (name, specs) = (ObjectName::new("n", "web"), [running, stored, wanted].map(spec));
         let (old, new) = (before.map(target), target(after));
-        let step = Step::new(&name, &specs[1], &specs[2]);
+        let step = Step::new(&name, &specs[1], &specs[2], vec![&peer.0]);
         let state = step.decide(&Recipe::of(&specs[0]), old.as_ref().map(facts), facts(&new));
         let found = format!("{state:?}").replace("({\"values.", " ").replace("\"})", "");
         assert_eq!(found, expected, "{running} to {wanted}, {before:?} to {after}");
