@@ -1,5 +1,6 @@
-//! The time and the memory of `convert` for saved files. The arguments are the numbers of clusters and of applications on each,
-//! both 100 by default. It needs Linux. Prints figures and asserts nothing about them.
+//! The time and the memory of `convert` for saved files, without the rendering. The arguments are the numbers of clusters and of
+//! applications on each, both 100 by default. It needs Linux.
+//! Prints figures and asserts nothing about them.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement on the machine's clock")]
 
 use std::fs;
@@ -14,6 +15,8 @@ fn main() {
     let folder = tempfile::tempdir().unwrap();
     let mut command = Command::new(env!("CARGO_BIN_EXE_solar-controller"));
     command.current_dir(folder.path()).args(["convert", "--output=fleet"]);
+    // Without Helm, it neither fetches nor renders a chart.
+    command.env("PATH", folder.path());
     let mut bytes = 0;
     for cluster in 0..clusters {
         let items: Vec<_> = (0..applications).flat_map(|number| application(cluster, number)).collect();

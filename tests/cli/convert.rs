@@ -18,9 +18,9 @@ fn saved(name: &str, replicas: u32) -> String {
     serde_yaml_ng::to_string(&json!({ "apiVersion": "v1", "items": items, "kind": "List" })).unwrap()
 }
 
-/// Returns the exit code, and all that the program has printed.
+/// Returns the exit code, and all that the program has printed. It finds no Helm, so it fetches none of the made-up charts.
 pub fn run(folder: &Path, line: &str) -> (Option<i32>, String) {
-    let output = program().current_dir(folder).args(line.split(' ')).output().unwrap();
+    let output = program().current_dir(folder).env("PATH", "").args(line.split(' ')).output().unwrap();
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
 }
 

@@ -1,4 +1,4 @@
-//! The printed steps of `convert`, run with kubectl against kube-apiserver. The tests write the statuses of the old tools.
+//! The scripts of `convert`, run with kubectl against kube-apiserver. The tests write the statuses of the old tools.
 
 use std::fs;
 use std::process::{Command, Output};
@@ -6,8 +6,13 @@ use std::process::{Command, Output};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_bed::{ADMIN, Cluster};
+use test_support::program::program;
 
-use super::convert::run;
+mod repeated;
+
+const STOP: (&str, &str) = ("before", "check_unchanged; try stop_all; stop_all");
+const RESUME: (&str, &str) = ("after", "check_edit; resume_all");
+const DELETE: (&str, &str) = ("after", "check_dropped; delete_all");
 
 /// A cluster with the CRDs of the old tools, and a shell for it.
 struct Site {
@@ -18,10 +23,14 @@ struct Site {
 
 impl Site {
     fn start(definitions: &[&str]) -> Option<Self> {
+        Self::on(Cluster::builder().start()?, definitions)
+    }
+
+    fn on(cluster: Cluster, definitions: &[&str]) -> Option<Self> {
         let tools = [test_bed::tool("kubectl")?, test_bed::tool("helm")?];
         let [kubectl, helm] = tools.each_ref().map(|it| it.parent().unwrap().display());
         let path = format!("{kubectl}:{helm}:{}", std::env::var("PATH").unwrap());
-        let site = Self { cluster: Cluster::builder().start()?, folder: tempfile::tempdir().unwrap(), path };
+        let site = Self { cluster, folder: tempfile::tempdir().unwrap(), path };
         for name in definitions {
             let file = test_bed::optional_tool(name).expect("`make tools` provides it");
             site.succeed(&format!("kubectl create -f '{}'", file.display()));
@@ -57,8 +66,7 @@ impl Site {
         let mut command = Command::new("sh");
         command.current_dir(&self.folder).env("HOME", self.folder.path()).env("PATH", &self.path);
         command.env("KUBECONFIG", self.cluster.kubeconfig(ADMIN));
-        // One attempt, without the pause after it.
-        command.args(["-c", &line.replace("seq 60", "seq 1").replace("sleep 5", ":")]).output().unwrap()
+        command.args(["-c", line]).output().unwrap()
     }
 
     #[track_caller]
@@ -73,19 +81,20 @@ impl Site {
     fn assert_has_changed(&self, check: &str) {
         let output = self.shell(check);
         let said = String::from_utf8_lossy(&output.stderr);
-        assert_eq!((output.status.code(), &*said), (Some(1), "These objects have changed\n"));
+        assert!(
+            output.status.code() == Some(1) && said.contains("has changed since `convert` read it"),
+            "{said}"
+        );
     }
 
     /// Asserts that `line` fails in its wait for a parent, which still lists the `remaining` children.
     #[track_caller]
     fn assert_waits(&self, line: &str, remaining: &str) {
         let output = self.shell(line);
-        let [printed, complaint] = [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
-        assert!(
-            !output.status.success() && complaint.contains("default/root still creates"),
-            "{line}: {output:?}"
-        );
-        assert_eq!(printed.trim(), remaining);
+        let said = String::from_utf8_lossy(&output.stderr);
+        let printed = said.split_once(" default/root still creates").filter(|_| !output.status.success());
+        let printed = printed.unwrap_or_else(|| panic!("{line}: {said}")).0;
+        assert_eq!(printed.rsplit_once('\n').unwrap_or_default().0, remaining);
     }
 
     fn create(&self, object: &Value) {
@@ -115,26 +124,37 @@ impl Site {
             file.display(),
             context.trim()
         );
-        run(self.folder.path(), &line)
+        // Without Helm, no chart is fetched.
+        let output =
+            program().current_dir(&self.folder).env("PATH", "").args(line.split(' ')).output().unwrap();
+        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }
 
-    /// Returns the printed commands that concern this cluster.
-    fn commands(&self) -> Vec<String> {
-        let report = self.convert().1;
-        let commands = report.lines().filter_map(|it| it.strip_prefix("  $ "));
-        let commands: Vec<_> = commands.filter(|it| it.contains("--context")).map(str::to_owned).collect();
-        assert!(!commands.is_empty(), "{report}");
-        commands
+    /// Runs `convert`, and returns a command for each of `parts`. It runs these lines in place of the `main` of that script,
+    /// and makes one attempt in each wait.
+    fn parts<const N: usize>(&self, parts: [(&str, &str); N]) -> [String; N] {
+        let (code, report) = self.convert();
+        assert_eq!(code, Some(0), "{report}");
+        parts.map(|(script, lines)| {
+            let text =
+                fs::read_to_string(self.folder.path().join(format!("fleet/.{script}-edit.sh"))).unwrap();
+            let text = text.replace("$(($1 * 12))", "1").replace("\nmain \"$@\"\n", &format!("\n{lines}\n"));
+            let file = tempfile::NamedTempFile::new_in(&self.folder).unwrap().keep().unwrap().1;
+            fs::write(&file, text).unwrap();
+            format!("bash '{}'", file.display())
+        })
     }
 
-    /// Takes all steps but the last, and returns that.
+    fn unchanged(&self) -> String {
+        let [check] = self.parts([("before", "check_unchanged")]);
+        check
+    }
+
+    /// Stops all and resumes the parents. Returns the command for the rest.
     fn up_to_deletion(&self) -> String {
-        let mut commands = self.commands();
-        let last = commands.pop().unwrap();
-        for command in &commands {
-            self.succeed(command);
-        }
-        last
+        let [stop, resume, delete] = self.parts([STOP, RESUME, DELETE]);
+        self.succeed(&format!("{stop} && {resume}"));
+        delete
     }
 }
 
@@ -163,8 +183,8 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
     site.create(&application("root"));
     site.create(&web);
     site.succeed("kubectl create namespace shop");
-    let commands = site.commands();
-    let [same_parent, unchanged, stops @ .., resume, delete] = &commands[..] else { panic!("{commands:?}") };
+    let same_parent = &site.unchanged();
+    let [stop, resume, delete] = &site.parts([("before", "stop_all"), RESUME, DELETE]);
     site.assert_waits(delete, "");
     let compare = |state: &str, is_dropped: bool| {
         let child = json!({
@@ -178,8 +198,9 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
     };
     site.succeed(same_parent);
     compare("Synced", false);
-    assert!(!site.shell(same_parent).status.success());
+    site.assert_has_changed(same_parent);
 
+    let unchanged = &site.unchanged();
     site.succeed(unchanged);
     let ignored = json!([{ "kind": "*", "jsonPointers": ["/data", "/spec"] }, { "kind": "Secret" }]);
     for (part, field, value) in
@@ -187,7 +208,7 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
     {
         site.patch("applications web", &json!({ part: { field: value } }));
         assert!(!site.shell(unchanged).status.success(), "{field}");
-        site.succeed(&site.commands()[1]);
+        site.succeed(&site.unchanged());
         site.patch("applications web", &json!({ part: { field: null } }));
     }
     site.patch(
@@ -195,18 +216,16 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
         &json!({ "spec": { "syncPolicy": { "automated": { "selfHeal": true } } } }),
     );
     assert!(!site.shell(unchanged).status.success());
-    let unchanged = &site.commands()[1];
+    let unchanged = &site.unchanged();
     site.succeed(unchanged);
     site.patch(
         "applications web",
         &json!({ "status": { "operationState": { "startedAt": "2025-01-02T00:00:00Z" } } }),
     );
     assert!(!site.shell(unchanged).status.success());
-    for command in stops {
-        site.succeed(command);
-        let (code, said) = site.convert();
-        assert!(code == Some(1) && said.contains("finish the steps in .steps.txt"), "{said}");
-    }
+    site.succeed(stop);
+    let (code, said) = site.convert();
+    assert!(code == Some(1) && said.contains("finish the steps in .steps.txt"), "{said}");
     assert!(site.succeed("kubectl get namespace shop -o yaml").contains("Prune=false"));
     for (state, is_dropped, remaining) in
         [("Synced", false, "default_web_argoproj.io_Application"), ("Unknown", true, "")]
@@ -227,7 +246,7 @@ fn an_application_must_have_dropped_its_child_in_a_successful_comparison() {
 fn a_set_that_is_applied_again_must_have_generated_its_applications_without_the_moved_ones() {
     let Some(site) = Site::with_set(&["db", "web", "stays"]) else { return };
     site.patch("applications stays", &json!({ "spec": { "source": { "plugin": { "name": "own" } } } }));
-    let delete = site.commands().pop().unwrap();
+    let [delete] = site.parts([DELETE]);
     site.patch("applications db", &json!({ "metadata": { "ownerReferences": null } }));
     site.set_condition("applicationsets root", ["ResourcesUpToDate", "True", "ApplicationSetUpToDate"]);
     site.assert_waits(&delete, "application/web");
@@ -290,7 +309,7 @@ fn a_parent_must_be_as_it_was_read_and_must_no_longer_wait_for_what_is_deleted()
     site.create(&web);
     let set_status =
         |status| site.patch("kustomizations root --subresource status", &json!({ "status": status }));
-    let unchanged = site.commands().remove(0);
+    let unchanged = site.unchanged();
     site.succeed(&unchanged);
     set_status(json!({ "lastAttemptedRevision": "main@sha1:c0ffee" }));
     assert!(!site.shell(&unchanged).status.success(), "a commit that is not healthy yet");
@@ -302,7 +321,10 @@ fn a_parent_must_be_as_it_was_read_and_must_no_longer_wait_for_what_is_deleted()
     set_status(json!({ "inventory": { "entries": [] } }));
     site.set_condition("kustomizations root", ["Ready", "True", "ReconciliationSucceeded"]);
     let output = site.shell(&delete);
-    assert!(!output.status.success() && output.stdout == b"Application default/web\n", "{output:?}");
+    assert!(
+        !output.status.success() && output.stderr.starts_with(b"Application default/web\n"),
+        "{output:?}"
+    );
     site.patch("kustomizations root", &json!({ "spec": { "healthChecks": null } }));
     site.succeed(&delete);
     assert_eq!(site.succeed("kubectl get applications -o name"), "");
@@ -332,7 +354,7 @@ fn a_helm_release_without_an_inventory_must_have_dropped_its_child_from_its_mani
 #[test]
 fn a_set_that_is_deleted_must_have_no_new_application() {
     let Some(site) = Site::with_set(&["db", "web"]) else { return };
-    let unchanged = site.commands().remove(0);
+    let unchanged = site.unchanged();
     site.succeed(&format!("unset KUBECONFIG; {unchanged}"));
     site.generate("new");
     site.assert_has_changed(&unchanged);
@@ -344,26 +366,19 @@ fn no_registry_is_replaced_and_no_host_gets_a_second_one() {
     let crds = concat!(env!("CARGO_MANIFEST_DIR"), "/crds");
     site.succeed(&format!("kubectl create namespace fleet && kubectl apply --server-side -f '{crds}'"));
     site.create(&application("web"));
-    let report = site.convert().1;
-    let check =
-        report.lines().filter_map(|it| it.strip_prefix("  $ ")).find(|it| it.contains("registries.yaml"));
-    let check = check.unwrap_or_else(|| panic!("{report}"));
+    let [check] = &site.parts([("before", "registries_are_free fleet/registries.yaml")]);
     test_bed::wait_until("the check passes", || site.shell(check).status.success()).unwrap();
     for (name, host, listed) in [
         ("other", "other.example.com", ""),
         ("own", "oci://Registry.example.com:443/", "registry.example.com"),
-        (
-            "registry-example-com",
-            "third.example.com",
-            "registry.solar.opendefense.cloud/registry-example-com",
-        ),
+        ("registry-example-com", "third.example.com", "Registry/registry-example-com"),
     ] {
         let mut registry =
             object("solar.opendefense.cloud/v1alpha1", "Registry", name, json!({ "hostname": host }));
         registry["metadata"]["namespace"] = json!("fleet");
         site.create(&registry);
         let output = site.shell(check);
-        assert_eq!(String::from_utf8_lossy(&output.stdout).trim(), listed);
+        assert_eq!(String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or_default(), listed);
         assert_eq!(output.status.success(), listed.is_empty(), "{output:?}");
     }
 }

@@ -6,6 +6,7 @@ mod chat;
 mod connections;
 mod convert;
 mod convert_metadata;
+mod convert_render;
 mod convert_steps;
 mod data_dir;
 mod debug;

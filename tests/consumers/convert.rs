@@ -1,4 +1,4 @@
-//! Two clusters move in from the real Flux, through `connect`, `convert` and the steps that it prints.
+//! Two clusters move in from the real Flux, through `connect`, `convert` and its two scripts.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -220,24 +220,21 @@ impl Team<'_> {
 
     /// The first edit in git forgets the applications, and a second one removes them.
     fn take_the_steps(&self, report: &str, convert: &str) {
-        let lines: Vec<_> = report.lines().collect();
-        for (at, line) in lines.iter().enumerate() {
-            let next = || lines[at + 1].strip_prefix("  $ ").unwrap();
-            if line.contains(". Resume the parents") {
-                assert!(!self.attempt(next()).0, "a parent must not be resumed before the edit");
-                self.run("rm clusters/*/namespace.yaml");
-                self.commit();
-            } else if line.contains(". Delete the old objects") {
-                self.assert_refused(convert, "finish the steps in .steps.txt");
-                let (has_succeeded, printed) = self.attempt(&next().replace("seq 60", "seq 1"));
-                assert!(!has_succeeded && printed.contains("flux-system_cache_"), "{printed}");
-                self.run("rm clusters/*/old.yaml web/podinfo.yaml");
-                self.commit();
-            } else if let Some(command) = line.strip_prefix("  $ ") {
-                eprintln!("{command}");
-                self.run(&command.replace(" --wait", " --wait --timeout 5m"));
-            }
-        }
+        let commands: Vec<_> = report.lines().filter_map(|it| it.strip_prefix("  $ ")).collect();
+        let [before, after] = commands[..] else { panic!("{report}") };
+        self.assert_refused(after, "Not all Releases run");
+        eprintln!("{}", self.run(&format!("{before} --timeout 5m")));
+        self.run(&format!("{before} --timeout 5m"));
+        self.assert_refused(after, "Commit and push the edit first");
+        self.run("rm clusters/*/namespace.yaml");
+        self.commit();
+        self.run("sed 's/await 5 /await 0 /' fleet/.after-edit.sh > fleet/.impatient.sh");
+        self.assert_refused("bash fleet/.impatient.sh", "flux-system_cache_");
+        self.assert_refused(convert, "finish the steps in .steps.txt");
+        self.run("rm fleet/.impatient.sh clusters/*/old.yaml web/podinfo.yaml");
+        self.commit();
+        eprintln!("{}", self.run(after));
+        self.run(after);
     }
 
     fn assert_refused(&self, line: &str, why: &str) {
@@ -247,7 +244,7 @@ impl Team<'_> {
 }
 
 #[test]
-fn two_clusters_move_in_by_the_printed_steps_and_lose_no_object() {
+fn two_clusters_move_in_by_the_two_scripts_and_lose_no_object() {
     let [Some(_), Some(kustomize), Some(builder)] =
         ["helm-controller", "kustomize-controller", "kustomize"].map(test_bed::tool)
     else {
@@ -306,6 +303,7 @@ fn two_clusters_move_in_by_the_printed_steps_and_lose_no_object() {
                     && it["metadata"]["labels"]["solar.opendefense.cloud/release"].is_null()
             };
             assert_eq!(installers.iter().find(is_old), None);
+            assert_eq!(team.get(cluster, "helmcharts -n web"), [] as [Value; 0]);
         }
         team.run(&format!("solar-controller apply -R -f fleet -n fleet --push {CHARTS} --wait --timeout 2m"));
     });

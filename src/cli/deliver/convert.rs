@@ -3,19 +3,25 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{ErrorKind, Write as _};
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use serde_json::Value;
+use solar_build::{Access, PlainHttp};
 use solar_cluster::throttling::LONGEST_WAIT;
 use solar_cluster::{Connection, explain};
-use solar_convert::{Cluster, Disk, File, KINDS, Options, Repository, Write, is_own, normalize, slug};
+use solar_convert::{Cluster, Disk, File, KINDS, Options, Repository, Tools, Write, is_own, normalize, slug};
 use solar_fleet::Problem;
+use solar_plan::Rendering;
 use solar_process::git::Git;
-use solar_terminal::{say, warning};
+use solar_registries::Threads;
+use solar_terminal::{duration, say, warning};
 
+use super::build;
 use crate::cli::args::connection::{ConnectArgs, namespace_name};
+use crate::cli::args::registries::RegistryArgs;
 
 /// Time limit of a request.
 const TIMEOUT: Duration = Duration::from_mins(1).saturating_add(LONGEST_WAIT);
@@ -57,6 +63,15 @@ pub struct ConvertArgs {
     /// Confirm that no other cluster reads the same files in git. Steps that remove applications from a parent need this
     #[arg(long)]
     pub all_clusters: bool,
+    /// How long one call of Helm, kustomize or git may take
+    #[arg(long, default_value = "2m", value_parser = duration, value_name = "DURATION")]
+    pub timeout: Duration,
+    /// Use HTTP without TLS for all registries, and not only where a source says so
+    #[arg(long)]
+    pub plain_http: bool,
+    /// How to reach registries.
+    #[command(flatten)]
+    pub registries: RegistryArgs,
 }
 
 fn pair(text: &str) -> Result<(String, String), String> {
@@ -103,7 +118,7 @@ pub fn run(args: &ConvertArgs) -> Result<(), String> {
     for cluster in &mut clusters {
         cluster.kubeconfig.clone_from(&args.kubeconfig);
     }
-    let conversion = solar_convert::convert(&clusters, &options, &Local)?;
+    let conversion = solar_convert::convert_with(&clusters, &options, &Local, Some(&tools(args)))?;
     let (old, releases) =
         (left_over(&args.output, &args.output, &conversion.files), args.output.join("releases"));
     let applied: Vec<_> =
@@ -123,6 +138,21 @@ pub fn run(args: &ConvertArgs) -> Result<(), String> {
         ));
     }
     Ok(())
+}
+
+fn tools(args: &ConvertArgs) -> Tools<'_> {
+    let plain_http = if args.plain_http { PlainHttp::Everywhere } else { PlainHttp::Nowhere };
+    Tools {
+        rendering: Rendering {
+            sample: NonZeroUsize::MAX,
+            kube_version: None,
+            api_versions: &[],
+            plain_http: args.plain_http,
+            timeout: args.timeout,
+            open_registries: Box::new(|| args.registries.open(Threads::One)),
+        },
+        access: Access { plain_http, ..build::access(&args.registries, None) },
+    }
 }
 
 fn read(args: &ConvertArgs) -> Result<Vec<Cluster>, String> {

@@ -107,7 +107,7 @@ fn a_dependency_is_fetched_from_its_repository_in_the_version_of_chart_lock() {
 
 /// Serves the files in `folder` until the test process ends, and returns the address.
 #[allow(clippy::disallowed_methods, reason = "Helm runs in real time")]
-pub(super) fn serve(folder: std::path::PathBuf) -> String {
+pub fn serve(folder: std::path::PathBuf) -> String {
     use std::io::{BufRead as _, BufReader, Write as _};
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();

@@ -1,7 +1,7 @@
 //! `build`, with the real Helm and kustomize, and with `dev` as its registry.
 
 mod bad_input;
-mod charts;
+pub(super) mod charts;
 mod manifests;
 mod other_tools;
 mod output;

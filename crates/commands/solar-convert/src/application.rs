@@ -10,7 +10,9 @@ use crate::Options;
 use crate::input::{ARGO, Cluster, HELM, KUSTOMIZE, Object};
 use crate::json::items;
 use crate::overlay::Overlay;
+use crate::provenance::Provenance;
 use crate::scan::{Entry, Scan};
+use crate::snapshot::Input;
 
 /// The kinds that install something.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -70,6 +72,39 @@ pub(crate) enum Content {
     Overlay(Overlay),
 }
 
+/// The folder that the old tool reads.
+pub(crate) struct Origin {
+    /// The checkout.
+    pub root: PathBuf,
+    pub folder: PathBuf,
+}
+
+/// What the rendering of both sides has shown.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    /// It has no Release to render, or stays with its tool anyway.
+    #[default]
+    Unrendered,
+    /// The Release delivers the same objects, and no Pod restarts.
+    Same,
+    /// Only versions, random values or hashes differ. They restart the Pods of these workloads.
+    Restarts(BTreeSet<String>),
+    /// The Release delivers other objects. The text is also an obstacle.
+    Differs(String),
+    /// The Release cannot be built or installed. The text is also an obstacle.
+    Invalid(String),
+    /// A side could not be rendered, for this reason.
+    NotCompared(String),
+}
+
+impl Verdict {
+    /// Returns the workloads that are known to restart.
+    pub fn restarts(&self) -> impl Iterator<Item = &String> {
+        let workloads = if let Self::Restarts(workloads) = self { Some(workloads) } else { None };
+        workloads.into_iter().flatten()
+    }
+}
+
 /// The object that tells which commit the old tool has fetched.
 pub(crate) struct Fetched<'a> {
     pub object: &'a Object,
@@ -97,6 +132,11 @@ pub(crate) struct Application<'a> {
     pub spec: Value,
     pub values: Value,
     pub values_files: Vec<PathBuf>,
+    pub provenance: Provenance,
+    /// The folder of its manifests or of its kustomization.
+    pub folder: Option<PathBuf>,
+    /// What its tool reads or follows, and a Release does not.
+    pub inputs: BTreeSet<(Input, String)>,
     /// The spec of the Registry for its chart.
     pub registry: Option<Value>,
     /// What its folder contains.
@@ -113,8 +153,8 @@ pub(crate) struct Application<'a> {
     /// Reasons why the user's checkouts may differ from what the application runs. They change with each commit, so only the report
     /// prints them, and the written files do not.
     pub doubts: BTreeSet<String>,
-    /// Whether its chart gets another version.
-    pub may_restart: bool,
+    pub origin: Option<Origin>,
+    pub verdict: Verdict,
     /// Indexes of the applications that create it, and that it creates.
     pub parents: BTreeSet<usize>,
     pub children: BTreeSet<usize>,
@@ -134,6 +174,9 @@ impl<'a> Application<'a> {
             spec: json!({ "helm": {} }),
             values: json!({}),
             values_files: Vec::new(),
+            provenance: Provenance::default(),
+            folder: None,
+            inputs: BTreeSet::new(),
             registry: None,
             scan: None,
             entries: Rc::new([]),
@@ -142,7 +185,8 @@ impl<'a> Application<'a> {
             notes: BTreeSet::new(),
             release_notes: Vec::new(),
             doubts: BTreeSet::new(),
-            may_restart: false,
+            origin: None,
+            verdict: Verdict::default(),
             parents: BTreeSet::new(),
             children: BTreeSet::new(),
         }

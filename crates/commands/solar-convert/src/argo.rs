@@ -6,18 +6,12 @@ use std::rc::Rc;
 use serde_json::{Value, json};
 use solar_input::documents;
 
-use crate::application::{Application, Content, Fetched};
+use crate::application::{Application, Content, Fetched, Origin};
 use crate::checkout::{Checkouts, inside};
 use crate::json::{is_set, items, put, text, text_or};
 use crate::scan::{Entry, KUSTOMIZATIONS, Reader, Scan, Sign};
 use crate::source_type::{Markers, SourceType};
 use crate::{Options, fields, overlay, parameters, sources, waiting};
-
-const HOOKS: &str = "It has hooks of Argo CD, which Helm would install as ordinary objects. Annotate them with helm.sh/hook instead";
-const UNREAD_HOOKS: &str =
-    "It has run hooks. Check that all have the annotation helm.sh/hook, because Helm ignores that of Argo CD";
-const FOLDED: &str = "Flux prints the objects of its chart again, so folded text (`>`) with indented lines may gain empty lines";
-const FIRST: &str = "For Helm this is a first installation, so the install hooks of the chart run";
 
 /// Returns the sources of an Application. `sources` has precedence.
 pub(crate) fn sources(spec: &Value) -> &[Value] {
@@ -39,11 +33,6 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
     application.entries = items(&status["resources"]).iter().map(entry).collect();
     settings(application);
     waiting::argo(application);
-    let synced = items(&status["operationState"]["syncResult"]["resources"]);
-    let ran_hooks = synced
-        .iter()
-        .chain(items(&status["resources"]))
-        .any(|it| is_set(&it["hookType"]) || it["hook"] == true);
     let mut own = sources(spec)
         .iter()
         .enumerate()
@@ -64,16 +53,11 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
         application.content =
             Some(Content::Published(sources::published(&url, name, text_or(&source["targetRevision"], "*"))));
         application.registry = Some(sources::registry(&url));
-        application.may_restart = true;
-        application.note("Its chart was not read. Hooks of Argo CD in it would be installed as ordinary objects, and `lookup` starts to find objects");
-        application.note(FOLDED);
-        if ran_hooks {
-            application.set_aside(UNREAD_HOOKS);
-        }
         return chart(application, checkouts, source, None);
     }
     let Some(root) = root(application, checkouts, at) else { return };
     let Some(folder) = application.or_aside(checkouts.folder(&root, text(&source["path"]))) else { return };
+    application.origin = Some(Origin { root: root.clone(), folder: folder.clone() });
     let markers = Markers {
         has_chart: checkouts.has(&folder, "Chart.yaml"),
         has_kustomization: KUSTOMIZATIONS.iter().any(|it| checkouts.has(&folder, it)),
@@ -85,23 +69,13 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
     let is_chart = source_type == SourceType::Helm;
     let scan = if is_chart {
         let scan = checkouts.scan(&root, &folder, Reader::Chart, &[]);
-        application.may_restart = scan.has(Sign::OwnVersion) || scan.has(Sign::Incomplete);
         chart(application, checkouts, source, Some((&root, &folder)));
-        if scan.has(Sign::FoldedText) || scan.has(Sign::Incomplete) {
-            application.note(FOLDED);
-        }
-        if scan.has(Sign::NullDefault) && application.values_files.contains(&folder.join("values.yaml")) {
-            application.note(
-                "It passes the chart's own values.yaml, in which some keys are null. Helm 3 drops them, and Helm 4 in Flux keeps them. \
-                 If Argo CD has Helm 3, remove these keys first",
-            );
-        }
         application.content = Some(Content::Chart(folder));
         scan
     } else {
         manifests(application, checkouts, source, (&root, &folder))
     };
-    judge(application, &scan, ran_hooks);
+    judge(application, &scan);
     if application.entries.is_empty() {
         application.entries = Rc::clone(&scan.entries);
     }
@@ -126,14 +100,7 @@ fn root(application: &mut Application<'_>, checkouts: &Checkouts<'_>, at: usize)
     Some(root)
 }
 
-fn judge(application: &mut Application<'_>, scan: &Scan, ran_hooks: bool) {
-    if scan.has(Sign::ArgoHook) {
-        application.set_aside(HOOKS);
-    } else if ran_hooks && scan.has(Sign::Incomplete) {
-        application.set_aside(UNREAD_HOOKS);
-    } else if scan.has(Sign::Incomplete) {
-        application.note("A dependency or a base was not read. Hooks of Argo CD in it would be installed as ordinary objects");
-    }
+fn judge(application: &mut Application<'_>, scan: &Scan) {
     if scan.has(Sign::ArgoProgram) {
         application.set_aside(
             "Its folder has Jsonnet or an .argocd-source file, which nothing reads here. Commit the result",
@@ -144,11 +111,6 @@ fn judge(application: &mut Application<'_>, scan: &Scan, ran_hooks: bool) {
     }
     if scan.has(Sign::ArgoWave) {
         application.note("Sync waves have no effect: Helm applies all objects at once");
-    }
-    if scan.has(Sign::Lookup) {
-        application.note(
-            "Its chart calls `lookup`, which has found nothing under Argo CD, and starts to find objects",
-        );
     }
 }
 
@@ -250,7 +212,6 @@ fn chart(
     }
     application.helm("releaseName", name);
     application.helm("crds", if helm["skipCrds"] == true { "Skip" } else { "CreateReplace" });
-    application.release_notes.push(FIRST);
     if is_set(&helm["namespace"]) && helm["namespace"] != application.spec["targetNamespace"] {
         application.set_aside(
             "spec.source.helm.namespace differs from its destination. A Release has one namespace for both",
@@ -262,7 +223,8 @@ fn chart(
             Some(_) if helm["ignoreMissingValueFiles"] != true => {
                 application.set_aside(format!("The values file {file} is missing. Add it to the checkout"));
             }
-            _ => {}
+            Some(missing) => checkouts.note_optional(application, &missing),
+            None => {}
         }
     }
     if helm["valuesObject"].is_object() {
@@ -356,14 +318,11 @@ fn manifests(
     }
     application.spec["chart"]["variableSyntax"] = json!("Plain");
     overlay::set_content(application, folder, &scan, added, components, |_| false);
-    if scan.has(Sign::HelmHook) {
-        application.release_notes.push(FIRST);
-    }
     scan
 }
 
 /// Translates `[OLD=]NAME[:TAG][@DIGEST]`.
-fn image(text: &str) -> Value {
+pub(crate) fn image(text: &str) -> Value {
     let (old, new) = text.split_once('=').unwrap_or(("", text));
     let (rest, digest) = new.split_once('@').unwrap_or((new, ""));
     let (name, tag) = rest.rsplit_once(':').filter(|it| !it.1.contains('/')).unwrap_or((rest, ""));

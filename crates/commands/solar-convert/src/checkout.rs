@@ -9,6 +9,7 @@ use solar_core::reporting::escape::word;
 
 use crate::application::Application;
 use crate::scan::{self, Reader, Scan};
+use crate::snapshot::{self, Input};
 use crate::{Options, slug};
 
 /// Reads the user's checkouts. All paths are absolute.
@@ -96,6 +97,14 @@ impl<'a> Checkouts<'a> {
         };
         let folder = &self.options.repositories[at].folder;
         let shown = relative(&self.options.directory, folder);
+        if !snapshot::is_fixed(revision) {
+            let followed = format!("{url}#{}", if revision.is_empty() { "HEAD" } else { revision });
+            if !self.options.output.starts_with(folder) {
+                application.inputs.insert((Input::Branch, format!("{followed} in {shown}")));
+            } else if !name.is_empty() {
+                application.inputs.insert((Input::OwnBranch, followed));
+            }
+        }
         application.doubts.extend(match &self.commits[at] {
             Some(commit) if commit == running => None,
             Some(commit) if !running.is_empty() => Some(format!(
@@ -115,6 +124,11 @@ impl<'a> Checkouts<'a> {
                 Err(format!("The folder {} is missing. Check out what the cluster runs", self.show(&folder)))
             }
         }
+    }
+
+    /// Records that the old tool would start to read `path` if it existed.
+    pub fn note_optional(&self, application: &mut Application<'_>, path: &Path) {
+        application.inputs.insert((Input::OptionalFile, self.show(path)));
     }
 
     pub fn has(&self, folder: &Path, name: &str) -> bool {

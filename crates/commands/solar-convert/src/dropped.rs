@@ -1,21 +1,14 @@
-//! Builds the commands that wait until a parent no longer creates its children, and until nothing waits for them.
-//!
-//! A parent that is new, or that cannot read its source, lacks the children, too. So its list only counts if the same
-//! read shows that the parent has computed it.
-
-use std::collections::BTreeSet;
+//! Builds the calls that wait until a parent no longer creates its children, and until nothing waits for them.
 
 use serde_json::json;
-use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Kind};
+use crate::family::going_children;
 use crate::input::Object;
 use crate::json::text;
-use crate::kubectl::{arguments, context, get, owned_by, until};
+use crate::kubectl::address;
 use crate::order::Waiter;
-
-/// A template that prints the line which makes a list count.
-const COMPLETE: &str = r#"{{println "complete"}}"#;
+use crate::script::call;
 
 /// Where a parent shows what it creates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,78 +42,46 @@ impl List {
         }
     }
 
-    /// Returns the command that prints this list of `parent`, and [`COMPLETE`] if it counts.
-    fn command(self, parent: &Application<'_>) -> String {
-        let own = |template: &str| get(&arguments(parent.home, &[parent.object]), template);
-        let complete_if = |test: &str| {
-            ["{{range .status.conditions}}{{if ", test, "}}", COMPLETE, "{{end}}{{end}}"].concat()
-        };
-        // A Kustomization checks the health after it has applied all objects.
-        let applied = complete_if(
-            r#"and (eq .type "Ready") (or (eq .status "True") (eq .reason "HealthCheckFailed"))"#,
-        );
+    /// Returns the function of the script that prints this list.
+    fn function(self) -> &'static str {
         match self {
-            Self::Inventory => own(&[
-                "{{if .status.inventory}}",
-                &applied,
-                "{{range .status.inventory.entries}}{{println .id}}{{end}}{{end}}",
-            ]
-            .concat()),
-            Self::Manifest => {
-                let [release, namespace] =
-                    ["releaseName", "storageNamespace"].map(|it| word(text(&parent.spec["helm"][it])));
-                format!(
-                    "{} && manifest=$(helm get manifest {release} -n {namespace} --kube-context {}) && \
-                     printf '%s\\n' \"$manifest\" | kubectl annotate --local -f - none- -o name",
-                    own(&applied),
-                    context(parent.home)
-                )
-            }
-            // If Argo CD cannot render the source, the state is `Unknown`, and all objects seem to require pruning.
-            Self::Resources => own(&[
-                r#"{{if eq .status.sync.status "Synced" "OutOfSync"}}"#,
-                COMPLETE,
-                "{{end}}{{range .status.resources}}{{if not .requiresPruning}}\
-                 {{.namespace}}_{{.name}}_{{.group}}_{{.kind}}{{println}}{{end}}{{end}}",
-            ]
-            .concat()),
-            // A set adopts its Applications before it sets the condition.
-            Self::Owners => format!(
-                "{} && {}",
-                own(&complete_if(r#"and (eq .type "ResourcesUpToDate") (eq .status "True")"#)),
-                owned_by(parent)
-            ),
+            Self::Inventory => "list_inventory",
+            Self::Manifest => "list_manifest",
+            Self::Resources => "list_resources",
+            Self::Owners => "list_owners",
         }
     }
 }
 
-/// Returns a command that waits until `parent` no longer creates any of `children`, and fails after five minutes.
-/// While it waits, it prints the remaining children.
-pub(crate) fn until_dropped(all: &[Application<'_>], parent: usize, children: &BTreeSet<usize>) -> String {
-    let parent = &all[parent];
-    let list = List::of(parent);
-    let patterns: Vec<_> =
-        children.iter().map(|it| format!("-e {}", word(&list.line(all[*it].object)))).collect();
-    let test = format!(
-        "ids=$({}) && ! echo \"$ids\" | grep -Fx {} && echo \"$ids\" | grep -x complete >/dev/null",
-        list.command(parent),
-        patterns.join(" ")
-    );
-    let advice = match list {
-        List::Owners => {
-            ". If it may not delete Applications, delete it with --cascade=orphan, and apply it again"
-        }
-        _ if parent.kind == Kind::HelmRelease => ". A chart may need a higher version",
-        _ => "",
-    };
-    until(
-        &test,
-        5,
-        &format!("{} still creates the objects above, or is not ready{advice}", parent.object.title()),
-    )
+pub(crate) fn needs_helm(parent: &Application<'_>) -> bool {
+    List::of(parent) == List::Manifest
 }
 
-/// Returns a command that waits until the spec of `waiter` has lost the names of what is deleted, and fails after five minutes.
+/// Returns the call that waits until the parent `at` no longer creates any child that goes.
+pub(crate) fn until_dropped(all: &[Application<'_>], at: usize) -> String {
+    let parent = &all[at];
+    let list = List::of(parent);
+    let advice = match list {
+        List::Owners => {
+            " If it may not delete Applications, delete it with --cascade=orphan, and apply it again."
+        }
+        _ if parent.kind == Kind::HelmRelease => " A chart may need a higher version.",
+        _ => "",
+    };
+    let complaint =
+        format!("{} still creates the objects above, or is not ready.{advice}", parent.object.title());
+    let mut arguments = vec![complaint, list.function().to_owned()];
+    arguments.extend(address(parent.object));
+    if list == List::Manifest {
+        arguments
+            .extend(["releaseName", "storageNamespace"].map(|it| text(&parent.spec["helm"][it]).to_owned()));
+    }
+    arguments.push("--".to_owned());
+    arguments.extend(going_children(all, at).iter().map(|it| list.line(all[*it].object)));
+    call(parent.home, "until_dropped", arguments)
+}
+
+/// Returns the call that waits until the spec of `waiter` has lost the names of what is deleted.
 pub(crate) fn until_unnamed(all: &[Application<'_>], Waiter { at, field, going }: &Waiter) -> String {
     let (home, object) = (all[*at].home, all[*at].object);
     let [kind, namespace] = [&object.kind, &object.namespace].map(|it| json!(it).to_string());
@@ -133,8 +94,7 @@ pub(crate) fn until_unnamed(all: &[Application<'_>], Waiter { at, field, going }
         &namespace,
         "}}/{{println .name}}{{end}}",
     ];
-    let list = get(&(arguments(home, &[object]) + " --ignore-not-found"), &template.concat());
-    let patterns: Vec<_> = going.iter().map(|it| format!("-e {}", word(&all[*it].object.title()))).collect();
-    let test = format!("names=$({list}) && ! echo \"$names\" | grep -Fx {}", patterns.join(" "));
-    until(&test, 5, &format!("{} still has the objects above in {field}", object.title()))
+    let start = [format!("{} still has the objects above in {field}.", object.title()), template.concat()];
+    let titles = going.iter().map(|it| all[*it].object.title());
+    call(home, "until_unnamed", start.into_iter().chain(address(object)).chain(titles))
 }

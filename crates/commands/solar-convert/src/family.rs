@@ -7,7 +7,14 @@ use serde_json::json;
 use crate::application::{Application, Fate, Kind};
 use crate::input::{HELM, KUSTOMIZE};
 use crate::json::{is_set, items, text, text_or};
+use crate::names::without_target;
 use crate::scan::{Entry, Sign};
+
+/// The end of the reason for a parent that only stays because of a child.
+pub(crate) const CHILD_STAYS: &str = "which stays. Move that first";
+/// The same for an application that stays because it stays on another cluster.
+pub(crate) const STAYS_ELSEWHERE: &str =
+    "which would uninstall it if both share its file in git. Move it on all clusters together";
 
 /// The indexes of the applications on one cluster, by kind and name.
 type Index<'a> = BTreeMap<(&'a str, Kind), BTreeMap<&'a str, Vec<usize>>>;
@@ -185,18 +192,26 @@ fn held_back(
     accepted: &BTreeSet<String>,
     readers: &BTreeMap<usize, String>,
 ) -> Vec<(usize, String)> {
-    let mut staying = BTreeMap::new();
+    let (mut staying, mut namesakes) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
     for it in all.iter().filter(|it| !it.fate.goes() && it.fate != Fate::IsOurs && !it.parents.is_empty()) {
         staying.entry(&it.name).or_insert(&it.target);
+        namesakes.entry((it.kind, without_target(it))).or_default().push(it);
     }
+    // Variables can make two applications of one file, with the cluster in their names or namespaces.
+    let places: BTreeSet<_> = all.iter().map(|it| (&*it.name, &*it.target)).collect();
+    let is_on = |like: &Application<'_>, target: &str| places.contains(&(&*like.name, target));
+    let twin = |own: &Application<'_>| {
+        let mut found = namesakes.get(&(own.kind, without_target(own)))?.iter();
+        found.find(|it| !is_on(own, &it.target) && !is_on(it, &own.target)).map(|it| &it.target)
+    };
     let reason = |at: usize, it: &Application<'_>| {
         if let Some(child) = it.children.iter().map(|it| &all[*it]).find(|it| !it.fate.goes()) {
-            return Some(format!("It creates {}, which stays. Move that first", child.object.title()));
+            return Some(format!("It creates {}, {CHILD_STAYS}", child.object.title()));
         }
-        if let Some(target) = staying.get(&it.name).filter(|_| !it.parents.is_empty()) {
-            return Some(format!(
-                "It stays on {target}, which would uninstall it if both share its file in git. Move it on all clusters together"
-            ));
+        if let Some(target) =
+            staying.get(&it.name).copied().or_else(|| twin(it)).filter(|_| !it.parents.is_empty())
+        {
+            return Some(format!("It stays on {target}, {STAYS_ELSEWHERE}"));
         }
         let needs_edit = it.parents.iter().any(|it| !all[*it].fate.goes());
         let reader = readers.get(&at).filter(|_| needs_edit && !accepted.contains(&it.name))?;

@@ -1,19 +1,15 @@
 //! What must hold before the steps change a cluster.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use solar_core::reporting::escape::word;
 
-use crate::application::{Application, Kind};
-use crate::checkout::relative;
+use crate::Options;
+use crate::application::{Application, Fate, Kind};
 use crate::input::Object;
-use crate::json::items;
-use crate::kubectl::{SKIP_RECONCILE, batches, get, owned_by};
-use crate::{File, Options, registries};
-
-/// Does to each line what [`solar_core::access::host::normalise`] does to the name of a host.
-const NORMALISE: &str = r"tr A-Z a-z | sed -E 's,^[a-z]+://,,; s,/+$,,; s,:(443|80)$,,; s,^(index|registry-1)\.(docker\.io)(/v[12])?$,\2,'";
+use crate::json::{is_set, items};
+use crate::kubectl::{Batch, SKIP_RECONCILE, batches};
+use crate::script::call;
 
 /// Returns why the edit in git could uninstall a workload, each with what to do. There are no steps until this is empty.
 pub(crate) fn missing(all: &[Application<'_>], options: &Options) -> BTreeSet<String> {
@@ -64,99 +60,106 @@ fn dangers(all: &[Application<'_>], set: &Application<'_>) -> Vec<String> {
         .collect()
 }
 
-/// Returns the command that lists those of `releases` that exist, and fails if there are any. `apply` would replace them.
-pub(crate) fn names_are_free(releases: &[String], options: &Options) -> Option<String> {
-    let arguments =
-        format!("releases.solar.opendefense.cloud {} -n {}", releases.join(" "), word(&options.namespace));
-    (!releases.is_empty()).then(|| are_missing(&arguments))
+/// Returns the checks that the Flux of each cluster can run its Releases. No context reaches a remote destination of Argo CD.
+pub(crate) fn flux_is_fit(all: &[Application<'_>]) -> Vec<String> {
+    let mut clusters = BTreeMap::<_, Vec<_>>::new();
+    for it in all.iter().filter(|it| it.fate == Fate::Moves && it.destination == it.home.name) {
+        clusters.entry(&it.home.name).or_default().push(it);
+    }
+    let mut calls = Vec::new();
+    for moving in clusters.values() {
+        let home = moving[0].home;
+        let namespace = home.flux_namespace();
+        calls.push(call(home, "sound_flux", [namespace]));
+        let demanding: BTreeSet<_> =
+            moving.iter().filter(|it| needs_flux_2_8(it)).map(|it| &it.name).collect();
+        calls.extend((!demanding.is_empty()).then(|| call(home, "flux_2_8", demanding)));
+        let logins: BTreeSet<_> =
+            moving.iter().filter_map(|it| it.registry.as_ref()?["targetPullSecretName"].as_str()).collect();
+        calls.extend(logins.into_iter().map(|it| call(home, "pull_secret", [namespace, it])));
+    }
+    calls
 }
 
-/// The same for the Registries and their bindings among the `files`. It reads their file, which the user may edit.
-/// It also lists each host that has a Registry, because a second one with other pull settings would block its Targets.
-pub(crate) fn registries_are_free(files: &[File], options: &Options) -> Option<String> {
-    let file = files.iter().find(|it| it.path.as_os_str() == registries::FILE)?;
-    let path = word(&relative(&options.directory, &options.output.join(&file.path)));
-    let host = "{{with .spec.hostname}}{{println .}}{{end}}";
-    let stored = format!("registries.solar.opendefense.cloud -n {}", word(&options.namespace));
-    Some(format!(
-        "test ! -e {path} || ( {} && new=$(kubectl annotate --local -f {path} none- -o go-template={}) && old=$({}) && \
-         ! printf %s \"$old\" | {NORMALISE} | grep -Fx -e \"$new\")",
-        are_missing(&format!("-f {path}")),
-        word(host),
-        get(&stored, &["{{range .items}}", host, "{{end}}"].concat())
-    ))
+/// Returns whether an older Flux would refuse the release chart, although it runs the old object.
+fn needs_flux_2_8(application: &Application<'_>) -> bool {
+    application.spec["decryption"].is_object() || is_set(&application.spec["helm"]["healthCheckExprs"])
 }
 
-fn are_missing(arguments: &str) -> String {
-    format!(
-        "(taken=$(kubectl get {arguments} --ignore-not-found -o name) && echo \"$taken\" && test -z \"$taken\")"
-    )
-}
-
-/// Returns the commands that fail if one of the `chosen` applications has changed since it was read. A Release would undo
-/// that change, and the steps would not protect the new objects of a parent.
+/// Returns the checks that none of the `chosen` applications has changed since it was read. A Release would undo that
+/// change, and the steps would not protect the new objects of a parent.
 pub(crate) fn nothing_has_changed(
     all: &[Application<'_>],
     chosen: impl IntoIterator<Item = usize>,
 ) -> Vec<String> {
-    let mut commands = Vec::new();
+    let mut calls = Vec::new();
     for batch in batches(all, chosen) {
-        let fields: &[&str] = match batch.kind {
-            Kind::HelmRelease => &[".metadata.uid", ".metadata.generation", ".status.lastAttemptedRevision"],
+        // The first field shows whether an object is stopped.
+        let (stopped, fields): (_, &[&str]) = match batch.kind {
+            Kind::HelmRelease => (
+                "true",
+                &[".spec.suspend", ".metadata.uid", ".metadata.generation", ".status.lastAttemptedRevision"],
+            ),
             // A revision only counts as applied once its objects are healthy.
-            Kind::Kustomization => &[
-                ".metadata.uid",
-                ".metadata.generation",
-                ".status.lastAttemptedRevision",
-                ".status.lastAppliedRevision",
-            ],
+            Kind::Kustomization => (
+                "true",
+                &[
+                    ".spec.suspend",
+                    ".metadata.uid",
+                    ".metadata.generation",
+                    ".status.lastAttemptedRevision",
+                    ".status.lastAppliedRevision",
+                ],
+            ),
             // Each write of the status raises the generation of an Application. A fix by hand is out of sync, or ignored.
-            Kind::Application => &[
-                ".metadata.uid",
-                ".status.operationState.startedAt",
-                ".status.sync.status",
-                ".spec.syncPolicy.automated",
-                ".spec.ignoreDifferences[*].kind",
-                ".spec.ignoreDifferences[*].jsonPointers[*]",
-            ],
+            Kind::Application => (
+                "<none>",
+                &[
+                    ".spec.syncPolicy.automated",
+                    ".metadata.uid",
+                    ".status.operationState.startedAt",
+                    ".status.sync.status",
+                    ".spec.ignoreDifferences[*].kind",
+                    ".spec.ignoreDifferences[*].jsonPointers[*]",
+                ],
+            ),
             Kind::ApplicationSet => {
-                commands.extend(batch.members.iter().map(|it| has_same_children(all, &all[*it])));
+                calls.extend(batch.members.iter().map(|it| has_same_children(all, it)));
                 continue;
             }
         };
-        let objects = batch.members.iter().map(|it| all[*it].object);
-        let cells: Vec<_> =
-            objects.flat_map(|object| fields.iter().map(move |it| cell(object, it))).collect();
-        // Plain manifests as input only have a spec.
-        if cells
-            .iter()
-            .zip(fields.iter().cycle())
-            .any(|(cell, field)| cell.is_some() && !field.starts_with(".spec."))
-        {
-            let expected: Vec<_> = cells.iter().map(|it| it.as_deref().unwrap_or("<none>")).collect();
-            let columns: Vec<_> = fields.iter().map(|it| format!("A:{it}")).collect();
-            let command = format!(
-                "kubectl get {} --no-headers -o custom-columns={}",
-                batch.arguments,
-                word(&columns.join(","))
-            );
-            commands.push(prints(&command, &expected.join(" ")));
-        }
+        calls.push(has_same_cells(&batch, stopped, fields));
     }
-    commands
+    calls
+}
+
+fn has_same_cells(batch: &Batch<'_>, stopped: &str, fields: &[&str]) -> String {
+    let objects = || batch.members.iter().map(|it| it.object);
+    // Plain manifests as input only have a spec.
+    let is_live = objects()
+        .any(|object| fields.iter().any(|it| !it.starts_with(".spec.") && cell(object, it).is_some()));
+    let columns: Vec<_> = fields[1..].iter().map(|it| format!("A:{it}")).collect();
+    let mut arguments = batch.address();
+    arguments.truncate(2);
+    arguments.extend([fields[0].to_owned(), stopped.to_owned(), columns.join(",")]);
+    for object in objects() {
+        let cells = fields
+            .iter()
+            .filter(|_| is_live)
+            .map(|it| cell(object, it).unwrap_or_else(|| "<none>".to_owned()));
+        let row = cells.collect::<Vec<_>>().join(" ");
+        arguments.extend([object.name.clone(), row.split_ascii_whitespace().collect::<Vec<_>>().join(" ")]);
+    }
+    call(batch.home, "unchanged", arguments)
 }
 
 fn has_same_children(all: &[Application<'_>], set: &Application<'_>) -> String {
     let names: BTreeSet<_> =
         set.children.iter().map(|it| format!("application/{}", all[*it].object.name)).collect();
-    prints(&owned_by(set), &Vec::from_iter(names).join(" "))
-}
-
-/// Returns a command that fails unless `command` prints the `expected` words.
-fn prints(command: &str, expected: &str) -> String {
-    format!(
-        "test \"$(set -f; echo $({command}))\" = {} || (echo 'These objects have changed' >&2; exit 1)",
-        word(expected)
+    call(
+        set.home,
+        "same_children",
+        [&set.object.namespace, &set.object.name, &Vec::from_iter(names).join(" ")],
     )
 }
 

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::application::{Application, Content, Fate};
+use crate::application::{Application, Content, Fate, Origin};
 use crate::checkout::{Checkouts, inside};
 use crate::input::{Object, is_bootstrap};
 use crate::json::{is_set, items, put, text, text_or};
@@ -152,7 +152,6 @@ fn from_template(
         let Some(source) = sources::find(application, namespace, reference) else { return };
         let published = sources::published(text(&source.spec["url"]), name, text_or(&chart["version"], "*"));
         application.content = Some(Content::Published(published));
-        application.may_restart = true;
         return sources::set_registry(application, source);
     }
     let Some(root) = sources::root(application, checkouts, namespace, reference) else { return };
@@ -163,7 +162,8 @@ fn from_template(
             Some(_) if chart["ignoreMissingValuesFiles"] != true => {
                 application.set_aside(format!("The values file {file} is missing. Add it to the checkout"));
             }
-            _ => {}
+            Some(missing) => checkouts.note_optional(application, &missing),
+            None => {}
         }
     }
     if application.values_files.first() == Some(&folder.join("values.yaml")) {
@@ -184,6 +184,6 @@ fn from_template(
     if sources::has_ignore_rules(application, reference) {
         application.note("spec.ignore of its source no longer applies. List files that must stay out of the chart in .helmignore");
     }
-    application.may_restart = scan.has(Sign::OwnVersion) || scan.has(Sign::Incomplete);
+    application.origin = Some(Origin { root, folder: folder.clone() });
     application.content = Some(Content::Chart(folder));
 }

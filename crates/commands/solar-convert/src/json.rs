@@ -40,3 +40,16 @@ pub(crate) fn put(object: &mut Value, key: &str, value: impl Into<Value>) {
 pub(crate) fn group(manifest: &Value) -> &str {
     text(&manifest["apiVersion"]).split_once('/').map_or("", |it| it.0)
 }
+
+/// Returns the fields in the spec of a Release, with those of `chart`, `helm` and `rollout` one by one.
+pub(crate) fn fields(spec: &Value) -> Vec<(String, &Value)> {
+    let mut found = Vec::new();
+    for (key, value) in spec.as_object().into_iter().flatten() {
+        match value.as_object().filter(|_| ["chart", "helm", "rollout"].contains(&&**key)) {
+            Some(inner) => found.extend(inner.iter().map(|(name, it)| (format!("{key}.{name}"), it))),
+            None => found.push((key.clone(), value)),
+        }
+    }
+    found.retain(|it| !it.1.is_null());
+    found
+}

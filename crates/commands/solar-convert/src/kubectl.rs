@@ -1,4 +1,4 @@
-//! Builds the commands of kubectl that the steps print.
+//! Groups the applications for calls of kubectl, and knows the patches that stop and start them.
 
 use std::collections::BTreeMap;
 
@@ -10,120 +10,89 @@ use crate::family::ancestors;
 use crate::input::{Cluster, Object};
 use crate::progress::STOPPED;
 
-/// kustomize-controller undoes the edits of kubectl, except those of this manager.
-const MANAGER: &str = "--field-manager=flux-client-side-apply";
-
 /// Unless an Application has this annotation, Argo CD restores the finalizers that run its delete hooks.
 pub(crate) const SKIP_RECONCILE: &str = "argocd.argoproj.io/skip-reconcile";
 
-/// Returns the arguments for `objects`, which share the kind and the namespace.
-pub(crate) fn arguments(cluster: &Cluster, objects: &[&Object]) -> String {
-    let names: Vec<_> = objects.iter().map(|it| word(&it.name)).collect();
-    format!("{} {} {}", objects[0].resource(), names.join(" "), place(cluster, &objects[0].namespace))
-}
-
-/// Returns the flags for a namespace of `cluster`.
-pub(crate) fn place(cluster: &Cluster, namespace: &str) -> String {
-    format!("-n {} --context {}", word(namespace), context(cluster))
-}
-
-/// Returns the value of the flag for the context of `cluster`, followed by the flag for its kubeconfig.
-pub(crate) fn context(cluster: &Cluster) -> String {
+/// Returns the arguments of kubectl for `object`, for a message.
+pub(crate) fn arguments(cluster: &Cluster, object: &Object) -> String {
     let file = cluster.kubeconfig.as_ref().map(|it| format!(" --kubeconfig {}", word(&it.to_string_lossy())));
-    word(&cluster.name) + &file.unwrap_or_default()
+    let [name, namespace, context] = [&object.name, &object.namespace, &cluster.name].map(|it| word(it));
+    format!("{} {name} -n {namespace} --context {context}{}", object.resource(), file.unwrap_or_default())
 }
 
-pub(crate) fn get(arguments: &str, template: &str) -> String {
-    format!("kubectl get {arguments} -o go-template={}", word(template))
+/// Returns the namespace, the resource and the name, as the functions of the scripts take them.
+pub(crate) fn address(object: &Object) -> [String; 3] {
+    [object.namespace.clone(), object.resource(), object.name.clone()]
 }
 
-/// Returns a command that repeats `test` until it succeeds, and fails with `complaint` after so many `minutes`.
-pub(crate) fn until(test: &str, minutes: u32, complaint: &str) -> String {
-    let (tries, complaint) = (minutes * 12, word(complaint));
-    format!("(for try in $(seq {tries}); do {test} && exit 0; sleep 5; done; echo {complaint} >&2; exit 1)")
+/// Returns whether an object can have `name`. kubectl could take any other text for a flag.
+pub(crate) fn is_name(name: &str) -> bool {
+    name.starts_with(|it: char| it.is_ascii_alphanumeric())
 }
 
-/// Returns the command that prints `application/NAME` for each Application that the ApplicationSet `set` owns.
-pub(crate) fn owned_by(set: &Application<'_>) -> String {
-    let template = [
-        "{{range .items}}{{$name := .metadata.name}}{{range .metadata.ownerReferences}}{{if eq .name ",
-        &json!(set.object.name).to_string(),
-        "}}application/{{println $name}}{{end}}{{end}}{{end}}",
-    ];
-    get(&format!("applications.argoproj.io {}", place(set.home, &set.object.namespace)), &template.concat())
+/// Returns the patch after which `application` applies nothing. If it goes, deleting it then deletes nothing else.
+pub(crate) fn stopping(application: &Application<'_>, run: &str) -> Value {
+    let mut content = json!({ "metadata": { "annotations": { STOPPED: run } } });
+    match application.kind {
+        Kind::HelmRelease | Kind::Kustomization => content["spec"] = json!({ "suspend": true }),
+        Kind::Application => content["spec"] = json!({ "syncPolicy": { "automated": null } }),
+        Kind::ApplicationSet => content = json!({ "metadata": { "finalizers": null } }),
+    }
+    if application.kind == Kind::Application && application.fate.goes() {
+        content["metadata"]["annotations"][SKIP_RECONCILE] = json!("true");
+        content["metadata"]["finalizers"] = Value::Null;
+    }
+    content
 }
 
-pub(crate) fn patch(arguments: &str, content: &Value) -> String {
-    format!("kubectl patch {arguments} {MANAGER} --type merge -p {}", word(&content.to_string()))
-}
-
-pub(crate) fn annotate(arguments: &str, annotation: &str) -> String {
-    format!("kubectl annotate {arguments} {MANAGER} --overwrite {annotation}")
+/// Returns the patch that takes [`stopping`] back.
+pub(crate) fn starting(application: &Application<'_>) -> Value {
+    fn earlier(patch: &Value, object: &Value) -> Value {
+        let Some(fields) = patch.as_object() else { return object.clone() };
+        Value::Object(fields.iter().map(|(key, it)| (key.clone(), earlier(it, &object[key]))).collect())
+    }
+    let (patch, object) = (stopping(application, ""), application.object);
+    let mut content = json!({ "metadata": earlier(&patch["metadata"], &object.metadata) });
+    if application.kind != Kind::ApplicationSet {
+        content["metadata"]["annotations"][STOPPED] = Value::Null;
+        content["spec"] = earlier(&patch["spec"], &object.spec);
+    }
+    content
 }
 
 /// Applications that one call of kubectl can handle.
-pub(crate) struct Batch {
+pub(crate) struct Batch<'a> {
+    pub home: &'a Cluster,
     pub kind: Kind,
-    goes: bool,
-    pub members: Vec<usize>,
-    pub arguments: String,
-    place: String,
+    pub members: Vec<&'a Application<'a>>,
 }
 
-impl Batch {
-    /// Returns the command after which the members apply nothing. Deleting a member that moves then deletes nothing else.
-    pub fn stop(&self) -> String {
-        patch(&self.arguments, &self.stopping())
+impl Batch<'_> {
+    /// Returns the namespace, the resource and all names.
+    pub fn address(&self) -> Vec<String> {
+        let others = self.members[1..].iter().map(|it| it.object.name.clone());
+        address(self.members[0].object).into_iter().chain(others).collect()
     }
 
-    /// Returns the command that deletes the members, and nothing else. It stops them again, in case a parent has resumed
-    /// them. Some may be gone: an ApplicationSet deletes what leaves it, and the user may repeat the command.
-    pub fn delete(&self) -> String {
-        let (arguments, stop) = (&self.arguments, patch(&self.place, &self.stopping()));
-        let cascade = if self.kind == Kind::ApplicationSet { " --cascade=orphan" } else { "" };
-        format!(
-            "left=$(kubectl get {arguments} --ignore-not-found -o name) && echo \"$left\" | xargs -r {stop} && \
-             kubectl delete {arguments} --ignore-not-found{cascade}"
-        )
-    }
-
-    fn stopping(&self) -> Value {
-        let mut content = json!({ "metadata": { "annotations": { STOPPED: "true" } } });
-        match self.kind {
-            Kind::HelmRelease | Kind::Kustomization => content["spec"] = json!({ "suspend": true }),
-            Kind::Application => content["spec"] = json!({ "syncPolicy": { "automated": null } }),
-            Kind::ApplicationSet => content = json!({}),
-        }
-        let is_going_application = self.kind == Kind::Application && self.goes;
-        if is_going_application {
-            content["metadata"]["annotations"][SKIP_RECONCILE] = json!("true");
-        }
-        if self.kind == Kind::ApplicationSet || is_going_application {
-            content["metadata"]["finalizers"] = Value::Null;
-        }
-        content
+    /// Returns the patch that stops the members, followed by their address.
+    pub fn stopping(&self, run: &str) -> Vec<String> {
+        [vec![stopping(self.members[0], run).to_string()], self.address()].concat()
     }
 }
 
 /// Returns as few batches as possible. Parents come before their children.
-pub(crate) fn batches(all: &[Application<'_>], chosen: impl IntoIterator<Item = usize>) -> Vec<Batch> {
+pub(crate) fn batches<'a>(
+    all: &'a [Application<'a>],
+    chosen: impl IntoIterator<Item = usize>,
+) -> Vec<Batch<'a>> {
     let mut batches = BTreeMap::<_, Vec<_>>::new();
     for at in chosen {
         let it = &all[at];
         let key = (ancestors(all, at).len(), &it.home.name, it.kind, &it.object.namespace, it.fate.goes());
-        batches.entry(key).or_default().push(at);
+        batches.entry(key).or_default().push(it);
     }
-    let mut found = Vec::new();
-    for ((.., kind, namespace, goes), members) in batches {
-        let cluster = all[members[0]].home;
-        let objects: Vec<_> = members.iter().map(|it| all[*it].object).collect();
-        found.push(Batch {
-            kind,
-            goes,
-            members,
-            arguments: arguments(cluster, &objects),
-            place: place(cluster, namespace),
-        });
-    }
-    found
+    batches
+        .into_values()
+        .map(|members| Batch { home: members[0].home, kind: members[0].kind, members })
+        .collect()
 }

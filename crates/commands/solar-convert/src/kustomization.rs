@@ -5,7 +5,7 @@ use std::rc::Rc;
 use serde_json::{Value, json};
 use solar_input::documents;
 
-use crate::application::{Application, Content, Fate, Kind};
+use crate::application::{Application, Content, Fate, Kind, Origin};
 use crate::checkout::Checkouts;
 use crate::helm_release::inventory;
 use crate::input::SOURCE;
@@ -94,6 +94,7 @@ fn content(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
         return;
     };
     let Some(folder) = application.or_aside(checkouts.folder(&root, text(&spec["path"]))) else { return };
+    application.origin = Some(Origin { root: root.clone(), folder: folder.clone() });
     let components = overlay::components(application, checkouts, (&root, &folder), spec);
     let scan = checkouts.scan(&root, &folder, Reader::Flux, &components);
     if application.entries.is_empty() {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::family::STAYS_ELSEWHERE;
 use crate::output::one_line;
 
 /// The most characters in a line.
@@ -135,8 +136,10 @@ impl Section {
     /// Returns at most `room` lines: the entries that fit, and one line for each item that they lack.
     fn line_per_item(&self, room: usize) -> Vec<String> {
         let (mut lines, mut unnamed) = (Vec::new(), BTreeMap::new());
-        let entries = self.by_frequency();
-        for (text, items) in entries.iter().rev() {
+        // An application that stays on one cluster stays on all, and that must not hide the cause.
+        let (effects, entries): (Vec<_>, Vec<_>) =
+            self.by_frequency().into_iter().partition(|it| it.0.ends_with(STAYS_ELSEWHERE));
+        for (text, items) in effects.iter().chain(entries.iter().rev()) {
             unnamed.extend(items.iter().map(|it| (it, *text)));
         }
         for (text, items) in entries {
@@ -271,6 +274,24 @@ mod tests {
             assert!(text.lines().chain(all.lines()).all(|it| it.chars().count() <= WIDTH), "{case}");
             assert_eq!(text.contains("FILE has all"), text != all, "{case}");
         }
+    }
+
+    #[test]
+    fn the_one_line_of_an_item_has_its_cause_rather_than_the_effect() {
+        let effect = format!("It stays on prod, {STAYS_ELSEWHERE}");
+        let entries = [(&*effect, &["db", "web"][..]), ("It is suspended", &["web"])];
+        let entries =
+            entries.map(|(text, items)| (text.to_owned(), items.iter().map(|it| (*it).to_owned()).collect()));
+        let section = Section {
+            title: String::new(),
+            entries: entries.into(),
+            weight: 1,
+            shortening: Shortening::LinePerItem,
+        };
+        assert_eq!(
+            section.line_per_item(2),
+            [format!("  - db: {effect}"), "  - web: It is suspended".to_owned()]
+        );
     }
 
     #[test]

@@ -1,27 +1,37 @@
 //! Turns the live objects of Flux and Argo CD into Releases, and says how to hand the applications over.
 //!
-//! The crate does no I/O of its own: it reads the user's checkouts through [`Disk`], and returns files and a report.
+//! The crate reads the user's checkouts through [`Disk`], and returns files and a report. Only [`Tools`] run programs and fetch charts.
 //!
 //! | step | modules |
 //! | --- | --- |
 //! | read the objects and the checkouts | `input`, `progress`, `checkout`, `scan`, `variables` |
 //! | translate each object | `fields`, `sources`, `helm_release`, `kustomization`, `argo`, `source_type`, `parameters`, `overlay`, `metadata`, `waiting` |
-//! | decide what moves | `family`, `unread`, `names`, `order` |
-//! | merge the clusters | `releases`, `values`, `registries` |
-//! | print | `output`, `report`, `guards`, `steps`, `protection`, `dropped`, `kubectl` |
+//! | decide what moves | `family`, `unread`, `order` |
+//! | name the applications | `identity`, `earlier`, `names` |
+//! | merge the clusters | `releases`, `values`, `provenance`, `defaults`, `registries` |
+//! | compare both sides | `render` |
+//! | print | `output`, `report`, `snapshot`, `layout`, `steps`, `edit` |
+//! | write the scripts | `before`, `after`, `script`, `guards`, `protection`, `dropped`, `kubectl`, and the functions in `shell/` |
 
+mod after;
 mod application;
 mod argo;
+mod before;
 mod checkout;
+mod defaults;
 mod dropped;
+mod earlier;
+mod edit;
 mod family;
 pub mod fields;
 mod guards;
 mod helm_release;
+mod identity;
 mod input;
 mod json;
 mod kubectl;
 mod kustomization;
+mod layout;
 mod metadata;
 mod names;
 mod order;
@@ -30,10 +40,14 @@ mod overlay;
 mod parameters;
 mod progress;
 mod protection;
+mod provenance;
 mod registries;
 mod releases;
+mod render;
 mod report;
 mod scan;
+mod script;
+mod snapshot;
 mod source_type;
 mod sources;
 mod steps;
@@ -48,9 +62,13 @@ use std::path::PathBuf;
 use self::application::{Application, Fate, Kind};
 use self::checkout::Checkouts;
 pub use self::checkout::{Disk, Repository, normalize};
+use self::defaults::Defaults;
+use self::earlier::Earlier;
 pub use self::input::{Cluster, KINDS};
 pub use self::names::slug;
 pub use self::output::{File, Write, is_own};
+use self::releases::Setting;
+pub use self::render::Tools;
 
 /// The label of a Target that has the name of its cluster.
 const LABEL: &str = "cluster";
@@ -94,12 +112,26 @@ pub struct Conversion {
     pub report: String,
 }
 
-/// Converts the applications of all `clusters`. The result does not depend on the order of clusters or objects.
+/// Like [`convert_with`], but it renders nothing. So no application is compared.
+///
+/// # Errors
+/// The same.
+pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Result<Conversion, String> {
+    convert_with(clusters, options, disk, None)
+}
+
+/// Converts the applications of all `clusters`, and compares both sides of each with the `tools`.
+/// The result does not depend on the order of clusters or objects.
 ///
 /// # Errors
 /// If two clusters would share a Target, if an option names something that the clusters do not have, or if the steps
 /// of an earlier run have changed the clusters.
-pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Result<Conversion, String> {
+pub fn convert_with(
+    clusters: &[Cluster],
+    options: &Options,
+    disk: &dyn Disk,
+    tools: Option<&Tools<'_>>,
+) -> Result<Conversion, String> {
     let mut clusters: Vec<_> = clusters.iter().collect();
     clusters.sort_by_key(|it| &it.name);
     progress::check(&clusters, options, disk)?;
@@ -121,33 +153,32 @@ pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Resu
     names::check_targets(&applications, options)?;
     progress::check_output(&applications, options, disk)?;
     family::link(&mut applications);
-    names::assign(&mut applications);
+    let groups = identity::groups(&applications, &checkouts, options);
+    let earlier = Earlier::find(&applications, &groups, options, disk);
+    names::assign(&mut applications, &groups, &earlier);
+    let setting = Setting { options, defaults: &Defaults::find(options, disk), earlier: &earlier };
     if let Some(name) = options.accepted.iter().find(|name| !applications.iter().any(|it| it.name == **name))
     {
         return Err(format!("--accept names {name}, but no application has that name"));
     }
     let readers = unread::readers(&applications, &checkouts, options);
     family::decide(&mut applications, &options.accepted, &readers);
-    order::translate(&mut applications);
+    if render::judge(&mut applications, &setting, disk, tools) {
+        family::decide(&mut applications, &options.accepted, &readers);
+    }
+    provenance::trace(&mut applications, disk);
+    let waiters = order::translate(&mut applications);
     kustomization::note_lost_health_rules(&mut applications);
     registries::note_conflicts(&mut applications, options);
     let moving: Vec<_> = applications.iter().filter(|it| it.fate == Fate::Moves).collect();
     let aside: Vec<_> = applications.iter().filter(|it| it.fate == Fate::SetAside).collect();
-    let (mut files, names) = releases::files(&moving, &aside, options);
+    let mut releases = releases::files(&moving, &aside, &setting);
+    let names: Vec<_> = releases.names.values().flatten().cloned().collect();
+    let mut files = std::mem::take(&mut releases.files);
+    files.extend(earlier::record(&applications, &groups, &releases.names, options));
     files.extend(registries::files(&moving, options));
-    let (mut report, steps) = (
-        report::write(&applications, names.len(), options, disk),
-        steps::write(&applications, &names, &files, options),
-    );
-    if !steps.is_empty() {
-        let copy = output::one_line(&checkouts.show(&options.output.join(output::STEPS)));
-        report.extend([
-            "\nNothing has changed on any cluster. ",
-            copy.as_str(),
-            " keeps the steps.\n",
-            steps.as_str(),
-        ]);
-        files.push(File::text(output::STEPS.into(), &steps));
-    }
+    let (steps, scripts) = steps::write(&applications, &waiters, &names, options);
+    let (report, whole) = report::write(&applications, &releases, setting.defaults, &steps, options);
+    files.extend(scripts.into_iter().chain([whole]));
     Ok(Conversion { files, report })
 }

@@ -1,13 +1,16 @@
-//! Names the applications, so that the same one has one name on all clusters.
+//! Gives each application its unique name, which cannot be changed once it has moved in.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::Options;
-use crate::application::{Application, Kind};
-use crate::json::text;
+use crate::application::Application;
+use crate::earlier::Earlier;
+use crate::identity::{self, By, Group, Mark};
+use crate::json::{text, text_or};
 
 /// The longest name of a Helm release.
 const MAX_NAME: usize = 53;
@@ -36,12 +39,15 @@ pub fn slug(text: &str, length: usize) -> String {
 
 /// Returns the first of `wishes` that is not `taken`, or else the first with a number, and takes it.
 pub(crate) fn take(taken: &mut BTreeSet<String>, wishes: &[String]) -> String {
-    let numbered = (2..=taken.len() + 2).map(|it| format!("{}-{it}", wishes[0]));
-    let free =
-        wishes.iter().cloned().chain(numbered).map(|it| slug(&it, MAX_NAME)).find(|it| !taken.contains(it));
-    let name = free.unwrap_or_default();
+    let name = first_free(wishes, |it| taken.contains(it));
     taken.insert(name.clone());
     name
+}
+
+fn first_free(wishes: &[String], is_taken: impl Fn(&str) -> bool) -> String {
+    let numbered = (2..usize::MAX).map(|it| format!("{}-{it}", wishes[0]));
+    let mut all = wishes.iter().cloned().chain(numbered).map(|it| slug(&it, MAX_NAME));
+    all.find(|it| !is_taken(it)).unwrap_or_default()
 }
 
 /// Refuses two clusters with one Target by accident, and a canary that is no Target.
@@ -65,69 +71,102 @@ pub(crate) fn check_targets(all: &[Application<'_>], options: &Options) -> Resul
     }
 }
 
-/// Returns the name of an object without that of its cluster, as in `shop-prod` or `prod-shop`.
-fn stem<'a>(application: &Application<'a>) -> &'a str {
-    let (object, target) = (application.object, &*application.target);
-    let before = object.name.strip_suffix(target).and_then(|it| it.strip_suffix(['-', '.']));
-    before.or_else(|| object.name.strip_prefix(target)?.strip_prefix(['-', '.'])).unwrap_or(&object.name)
+/// Returns the name of an object without that of its Target, as `shop` for `shop-prod`.
+pub(crate) fn without_target(application: &Application<'_>) -> String {
+    let (name, target) = (&application.object.name, &application.target);
+    let [padded, target] = [name, target].map(|it| format!("-{}-", it.replace('.', "-")));
+    let rest = padded.replacen(&target, "-", 1);
+    Some(rest.trim_matches('-')).filter(|it| !it.is_empty()).unwrap_or(name).to_owned()
+}
+
+/// Returns the name that suits all members of `group`. It has no part in finding them.
+fn wish(all: &[Application<'_>], group: &Group) -> String {
+    let members = || group.members.iter().map(|it| &all[*it]);
+    let first = &all[group.members[0]];
+    let set = identity::set_of(first);
+    if let Some(set) = set.filter(|_| group.deciding.iter().any(|it| it.by == By::Set)) {
+        return set.to_owned();
+    }
+    if set.is_none() && members().all(|it| it.object.name == first.object.name) {
+        return first.object.name.clone();
+    }
+    let release = &first.spec["helm"]["releaseName"];
+    if identity::names_its_release(first)
+        && release.is_string()
+        && members().all(|it| it.spec["helm"]["releaseName"] == *release)
+    {
+        return text(release).to_owned();
+    }
+    let names: Vec<_> = members().map(without_target).collect();
+    let is_shared = |word: &&str| names.iter().all(|name| name.split('-').any(|it| it == *word));
+    let shared = names[0].split('-').filter(is_shared).collect::<Vec<_>>().join("-");
+    if shared.is_empty() { names[0].clone() } else { shared }
+}
+
+/// Returns the Helm release for the manifests `name`. No object shows a release of plain Helm, which often has that name itself.
+fn manifests_release(name: &str) -> String {
+    slug(&format!("{}-manifests", name.trim_end_matches("-manifests")), MAX_NAME)
+}
+
+/// Returns the unique names that `group` has on the clusters on which it has moved in.
+fn adopted_names<'a>(
+    all: &[Application<'_>],
+    group: &Group,
+    wish: &str,
+    earlier: &'a Earlier,
+) -> Vec<&'a String> {
+    let members = || group.members.iter().map(|it| &all[*it]);
+    let releases: BTreeSet<_> = members()
+        .map(|it| {
+            let own = it.spec["helm"]["releaseName"].as_str();
+            let release = own.map_or_else(|| manifests_release(wish), str::to_owned);
+            Mark::helm_release(text(&it.spec["targetNamespace"]), &release)
+        })
+        .collect();
+    let names = group.deciding.iter().chain(&releases).flat_map(|it| earlier.with(it));
+    names.filter(|name| !members().any(|it| earlier.would_displace(name, it))).collect()
 }
 
 /// Sets each `name`, and the name of the Helm release where there is none yet.
-pub(crate) fn assign(all: &mut [Application<'_>]) {
-    // The names of Helm releases, including the releases of earlier moves.
-    let mut used: BTreeSet<_> = all
-        .iter()
-        .flat_map(|it| [&it.spec["helm"], &it.object.spec])
-        .map(|it| text(&it["releaseName"]).to_owned())
-        .collect();
-    // The namespace only tells applications apart if one Target has their name in several namespaces.
-    let (mut namespaces, mut ambiguous) = (BTreeMap::new(), BTreeSet::new());
+pub(crate) fn assign(all: &mut [Application<'_>], groups: &[Group], earlier: &Earlier) {
+    let release = |spec: &Value| text(&spec["releaseName"]).to_owned();
+    let releases: BTreeSet<_> = all.iter().map(|it| release(&it.spec["helm"])).collect();
+    // The Helm releases by Target, including those of earlier moves.
+    let mut used = BTreeMap::<_, BTreeSet<_>>::new();
     for it in all.iter() {
-        let (key, own) = ((it.kind, stem(it)), &it.object.namespace);
-        if *namespaces.entry((key, &it.target)).or_insert(own) != own {
-            ambiguous.insert(key);
-        }
+        used.entry(it.target.clone()).or_default().extend([&it.spec["helm"], &it.object.spec].map(release));
     }
-    let mut by_stem = BTreeMap::<_, Vec<usize>>::new();
-    for (at, it) in all.iter().enumerate() {
-        let namespace = ambiguous.contains(&(it.kind, stem(it))).then_some(&it.object.namespace);
-        by_stem.entry((it.kind, stem(it), namespace)).or_default().push(at);
+    let mut wishes: Vec<_> = groups.iter().map(|group| (group, wish(all, group), None)).collect();
+    wishes.sort_by_cached_key(|(group, wish, _)| {
+        let first = &all[group.members[0]];
+        (first.kind, wish.clone(), text(&first.spec["targetNamespace"]).to_owned())
+    });
+    let mut claimed = BTreeSet::new();
+    for (group, wish, adopted) in &mut wishes {
+        *adopted = adopted_names(all, group, wish, earlier).into_iter().find(|it| claimed.insert(*it));
     }
-    // The last part tells apart twins on one Target, which several installations of Argo CD can have.
-    let mut groups = BTreeMap::<_, Vec<usize>>::new();
-    for ((kind, stem, namespace), members) in by_stem {
-        let names: BTreeSet<_> = members.iter().map(|it| &all[*it].object.name).collect();
-        let targets: BTreeSet<_> = members.iter().map(|it| &all[*it].target).collect();
-        let mut seen = BTreeMap::<_, usize>::new();
-        for at in members.iter().copied() {
-            let object = all[at].object;
-            let name = if names.len() > 1 && targets.len() == members.len() { stem } else { &object.name };
-            let twin = seen.entry((name, &all[at].target)).or_default();
-            groups.entry((kind, name, namespace, *twin)).or_default().push(at);
-            *twin += 1;
-        }
-    }
-    let releases: BTreeSet<_> =
-        all.iter().map(|it| text(&it.spec["helm"]["releaseName"]).to_owned()).collect();
     // A Release that has moved in earlier would be replaced by another application with its name.
-    let mut taken: BTreeSet<_> = all.iter().filter_map(|it| it.object.release()).map(str::to_owned).collect();
-    for ((kind, name, ..), members) in groups {
-        let namespace = &all[members[0]].object.namespace;
+    let mut taken = earlier.names.clone();
+    for (Group { members, .. }, wish, adopted) in wishes {
+        let first = &all[members[0]];
+        let namespace = text_or(&first.spec["targetNamespace"], &first.object.namespace);
         let is_new = members.iter().any(|it| all[*it].spec["helm"]["releaseName"].is_null());
-        let mut wishes = vec![name.to_owned(), format!("{namespace}-{name}")];
-        if kind == Kind::Kustomization || is_new {
-            wishes.insert(1, format!("{name}-manifests"));
+        let mut wishes = vec![wish.clone(), format!("{namespace}-{wish}")];
+        if is_new {
+            wishes.insert(1, format!("{wish}-manifests"));
             // A new Helm release must not upgrade an existing release.
             wishes.retain(|it| !releases.contains(&slug(it, MAX_NAME)));
-            wishes.push(format!("{name}-{}", &digest(name)[..8]));
+            wishes.push(format!("{wish}-{}", &digest(&wish)[..8]));
         }
-        let name = take(&mut taken, &wishes);
-        // No object shows a release of plain Helm, which often has the name of the manifests beside it.
-        let wish = format!("{}-manifests", name.trim_end_matches("-manifests"));
-        let release = is_new.then(|| take(&mut used, &[wish]));
-        for at in members {
+        let name = adopted.cloned().unwrap_or_else(|| take(&mut taken, &wishes));
+        let new_release = is_new.then(|| {
+            let is_used = |name: &str| members.iter().any(|it| used[&all[*it].target].contains(name));
+            first_free(&[manifests_release(&name)], is_used)
+        });
+        for at in members.iter().copied() {
             if all[at].spec["helm"]["releaseName"].is_null() {
-                all[at].helm("releaseName", release.as_deref());
+                all[at].helm("releaseName", new_release.as_deref());
+                used.entry(all[at].target.clone()).or_default().extend(new_release.clone());
             }
             all[at].name.clone_from(&name);
         }

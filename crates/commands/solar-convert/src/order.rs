@@ -12,14 +12,17 @@ use crate::waiting::waits;
 /// The most entries of `spec.dependsOn`.
 const MAX_DEPENDENCIES: usize = 64;
 
-/// Returns the indexes of the applications that each application names in the list `field` of its spec.
-fn named_in(all: &[Application<'_>], field: &str) -> Vec<Vec<usize>> {
+/// The lists in a spec that name what it waits for.
+const FIELDS: [&str; 2] = ["dependsOn", "healthChecks"];
+
+/// Returns the indexes of the applications that each application names, for each of [`FIELDS`].
+fn named(all: &[Application<'_>]) -> [Vec<Vec<usize>>; 2] {
     let index: BTreeMap<_, _> = all
         .iter()
         .enumerate()
         .map(|(at, it)| ((&*it.home.name, &*it.object.kind, &*it.object.namespace, &*it.object.name), at))
         .collect();
-    let of = |it: &Application<'_>| {
+    let of = |it: &Application<'_>, field: &str| {
         let named = items(&it.object.spec[field]).iter();
         let keys = named.map(|other| {
             (
@@ -31,7 +34,7 @@ fn named_in(all: &[Application<'_>], field: &str) -> Vec<Vec<usize>> {
         });
         keys.filter_map(|key| index.get(&key).copied()).collect()
     };
-    all.iter().map(of).collect()
+    FIELDS.map(|field| all.iter().map(|it| of(it, field)).collect())
 }
 
 /// An application that stays, and that waits for `going` ones in a `field` of its spec.
@@ -41,10 +44,10 @@ pub(crate) struct Waiter {
     pub going: Vec<usize>,
 }
 
-pub(crate) fn waiters(all: &[Application<'_>]) -> Vec<Waiter> {
+fn waiters(all: &[Application<'_>], named: [Vec<Vec<usize>>; 2]) -> Vec<Waiter> {
     let mut found = Vec::new();
-    for field in ["dependsOn", "healthChecks"] {
-        for (at, mut going) in named_in(all, field).into_iter().enumerate() {
+    for (field, named) in FIELDS.into_iter().zip(named) {
+        for (at, mut going) in named.into_iter().enumerate() {
             going.retain(|it| all[*it].fate.goes());
             if !all[at].fate.goes() && !going.is_empty() {
                 found.push(Waiter { at, field, going });
@@ -54,9 +57,9 @@ pub(crate) fn waiters(all: &[Application<'_>]) -> Vec<Waiter> {
     found
 }
 
-/// Gives each Release the dependencies of its application, and of that application's ancestors.
-pub(crate) fn translate(all: &mut [Application<'_>]) {
-    let named = named_in(all, "dependsOn");
+/// Gives each Release the dependencies of its application, and of that application's ancestors. Returns all waiters.
+pub(crate) fn translate(all: &mut [Application<'_>]) -> Vec<Waiter> {
+    let [named, checked] = named(all);
     for at in 0..all.len() {
         let above = ancestors(all, at);
         // A Kustomization without a Release stands for what it has waited for.
@@ -83,4 +86,5 @@ pub(crate) fn translate(all: &mut [Application<'_>]) {
         let entries: Vec<_> = names.iter().take(MAX_DEPENDENCIES).map(|it| json!({ "name": it })).collect();
         put(&mut all[at].spec, "dependsOn", entries);
     }
+    waiters(all, [named, checked])
 }

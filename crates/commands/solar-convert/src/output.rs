@@ -12,6 +12,8 @@ use crate::names::digest;
 pub(crate) const ASIDE: &str = ".set-aside";
 pub(crate) const TARGETS: &str = ".targets.yaml";
 pub(crate) const STEPS: &str = ".steps.txt";
+pub(crate) const BEFORE: &str = ".before-edit.sh";
+pub(crate) const AFTER: &str = ".after-edit.sh";
 /// The start of a file. The checksum of its other lines follows.
 const MARK: &str = "# Written by `solar-controller convert`, which never overwrites your edits. Checksum: ";
 

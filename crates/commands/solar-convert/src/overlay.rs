@@ -44,7 +44,8 @@ pub(crate) fn components(
             Some(_) if settings["ignoreMissingComponents"] != true => {
                 application.set_aside(format!("The component {path} is missing. Add it to the checkout"));
             }
-            _ => {}
+            Some(missing) => checkouts.note_optional(application, &missing),
+            None => {}
         }
     }
     found
@@ -60,6 +61,7 @@ pub(crate) fn set_content(
     components: Vec<PathBuf>,
     is_removed: impl Fn(&Entry) -> bool,
 ) {
+    application.folder = Some(folder.to_owned());
     for file in &scan.undecryptable {
         application.set_aside(format!(
             "A Release cannot decrypt {file}, because it is a patch, in `envs`, or for a ConfigMap. Encrypt a whole Secret instead"

@@ -6,11 +6,14 @@ use crate::application::{Application, Kind};
 use crate::checkout::relative;
 use crate::input::{Cluster, Object};
 use crate::kubectl::{SKIP_RECONCILE, arguments};
-use crate::output::{STEPS, TARGETS, is_own, one_line};
+use crate::output::{BEFORE, STEPS, TARGETS, is_own, one_line};
 use crate::{Disk, Options, argo, slug};
 
 /// The annotation of each object that the steps have stopped, and have not yet resumed or deleted.
 pub(crate) const STOPPED: &str = "convert.solar.opendefense.cloud/stopped";
+
+/// The start of the name of the folder in which the first script saves ApplicationSets.
+const SAVED: &str = ".saved-";
 
 /// Fails during a move, when the objects no longer show how they ran.
 /// Also fails after a move into the same output, whose Registries and bindings a new result would drop.
@@ -19,10 +22,10 @@ pub(crate) fn check(clusters: &[&Cluster], options: &Options, disk: &dyn Disk) -
     if let Some((cluster, object)) = objects().find(|it| is_stopped(it.1)) {
         return Err(one_line(&format!(
             "the steps of an earlier run have stopped {} on {}, so nothing is written: finish the steps in {STEPS} \
-             of that run's output. If you have taken them back, run `kubectl annotate {} {STOPPED}- {SKIP_RECONCILE}-`",
+             of that run's output, or run its {BEFORE} with --undo. If you have taken them back by hand, run `kubectl annotate {} {STOPPED}- {SKIP_RECONCILE}-`",
             object.title(),
             cluster.name,
-            arguments(cluster, &[object])
+            arguments(cluster, object)
         )));
     }
     for name in objects().filter_map(|it| it.1.release()) {
@@ -32,6 +35,18 @@ pub(crate) fn check(clusters: &[&Cluster], options: &Options, disk: &dyn Disk) -
             return Err(format!(
                 "{file} has moved in already, so nothing is written: choose another --output"
             ));
+        }
+    }
+    // A deleted ApplicationSet leaves no sign on the cluster until its Applications are stopped.
+    let folders =
+        disk.list(&options.output).unwrap_or_default().into_iter().filter(|it| it.0.starts_with(SAVED));
+    for folder in folders.map(|it| options.output.join(it.0)) {
+        if disk.list(&folder).unwrap_or_default().iter().any(|it| !it.0.starts_with('.')) {
+            return Err(one_line(&format!(
+                "the steps of an earlier run have deleted an ApplicationSet, so nothing is written: finish the steps in {STEPS}, \
+                 or run {BEFORE} with --undo. If you have taken them back by hand, delete {}",
+                relative(&options.directory, &folder)
+            )));
         }
     }
     Ok(())

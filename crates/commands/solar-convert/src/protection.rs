@@ -1,14 +1,13 @@
-//! Builds the commands that keep a parent from pruning what leaves git.
+//! Builds the calls that keep a parent from pruning what leaves git.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use solar_core::reporting::escape::word;
-
 use crate::application::{Application, Kind};
 use crate::family::going_children;
-use crate::input::Object;
-use crate::kubectl::{annotate, arguments, batches, context, get, place};
+use crate::input::{Cluster, Object};
+use crate::kubectl::{batches, is_name};
 use crate::scan::Sign;
+use crate::script::call;
 
 /// Returns the annotation that keeps a parent of `kind` from pruning an object. An ApplicationSet has none.
 fn annotation(kind: Kind) -> Option<&'static str> {
@@ -32,7 +31,7 @@ fn resource(kind: &str) -> String {
     kind.to_lowercase() + "s"
 }
 
-/// Returns the commands that protect the objects [with data](WITH_DATA) of the parent `at`.
+/// Returns the calls that protect the objects [with data](WITH_DATA) of the parent `at`.
 pub(crate) fn of_data(all: &[Application<'_>], at: usize) -> Vec<String> {
     let parent = &all[at];
     let Some((annotation, child)) = annotation(parent.kind).zip(parent.children.first()) else {
@@ -40,60 +39,43 @@ pub(crate) fn of_data(all: &[Application<'_>], at: usize) -> Vec<String> {
     };
     // The parent may be on another cluster than its objects.
     let cluster = all[*child].home;
-    let everywhere = format!("--context {}", context(cluster));
     if parent.entries.is_empty() || !parent.has_inventory() {
-        return vec![of_unlisted_data(parent, &everywhere, annotation)];
+        return vec![of_unlisted_data(parent, cluster, annotation)];
     }
-    let mut names = BTreeMap::<_, BTreeSet<_>>::new();
-    // kubectl would take any other name for a flag, and no object can have it.
-    let is_valid = |name: &str| name.starts_with(|it: char| it.is_ascii_alphanumeric());
+    let mut names = BTreeMap::<_, BTreeSet<&str>>::new();
     for entry in
-        parent.entries.iter().filter(|it| WITH_DATA.contains(&(&it.group, &it.kind)) && is_valid(&it.name))
+        parent.entries.iter().filter(|it| WITH_DATA.contains(&(&it.group, &it.kind)) && is_name(&it.name))
     {
-        let flags =
-            if entry.namespace.is_empty() { everywhere.clone() } else { place(cluster, &entry.namespace) };
-        names.entry((resource(&entry.kind), flags)).or_default().insert(word(&entry.name));
+        names.entry((resource(&entry.kind), &*entry.namespace)).or_default().insert(&entry.name);
     }
-    let commands = names.into_iter().map(|((resource, flags), names)| {
-        annotate(&format!("{resource} {} {flags}", Vec::from_iter(names).join(" ")), annotation)
+    let calls = names.into_iter().map(|((resource, namespace), names)| {
+        let place = ["-n", namespace].into_iter().filter(|_| !namespace.is_empty());
+        call(cluster, "protect", [annotation].into_iter().chain(place).chain([&*resource]).chain(names))
     });
-    commands.collect()
+    calls.collect()
 }
 
-/// Like [`of_data`], for a parent whose objects only the cluster knows. `flags` lead to that cluster.
-fn of_unlisted_data(parent: &Application<'_>, flags: &str, annotation: &str) -> String {
+/// Like [`of_data`], for a parent whose objects only their `cluster` knows.
+fn of_unlisted_data(parent: &Application<'_>, cluster: &Cluster, annotation: &str) -> String {
     let Object { group, namespace, name, .. } = parent.object;
-    if parent.kind != Kind::Application {
-        let resources = WITH_DATA.map(|it| resource(it.1)).join(",");
-        let labels = word(&format!("{group}/name={name},{group}/namespace={namespace}"));
-        return annotate(&format!("{resources} -A -l {labels} {flags}"), annotation);
+    if parent.kind == Kind::Application {
+        let kinds = WITH_DATA.map(|it| format!("\"{}\"", it.1)).join(" ");
+        return call(parent.home, "protect_listed", [annotation, &cluster.name, namespace, name, &kinds]);
     }
-    // kubectl wants the objects before the annotation, so xargs appends both.
-    let template = [
-        "{{range .status.resources}}{{if eq .kind ",
-        &WITH_DATA.map(|it| format!("\"{}\"", it.1)).join(" "),
-        r#"}}{{.kind}}/{{.name}} -n {{or .namespace "default"}} "#,
-        annotation,
-        "{{println}}{{end}}{{end}}",
-    ];
-    let list = get(&arguments(parent.home, &[parent.object]), &template.concat());
-    format!("found=$({list}) && echo \"$found\" | xargs -rL1 {}", annotate(flags, "").trim_end())
+    let resources = WITH_DATA.map(|it| resource(it.1)).join(",");
+    let labels = format!("{group}/name={name},{group}/namespace={namespace}");
+    call(cluster, "protect", [annotation, &resources, "-A", "-l", &labels])
 }
 
-/// Returns the edit without which `parent` could undo the protection of its data. Argo CD has all options in one annotation.
-pub(crate) fn edit_in_git(parent: &Application<'_>) -> Option<String> {
+/// Returns whether `parent` could undo the protection of its data, unless git has it, too. Argo CD has all options in one annotation.
+pub(crate) fn needs_edit(parent: &Application<'_>) -> bool {
     let has_data = parent.entries.iter().any(|it| WITH_DATA.contains(&(&it.group, &it.kind)));
     let may_have_options =
         parent.scan.as_ref().is_none_or(|it| it.has(Sign::ArgoOptions) || it.has(Sign::Incomplete));
-    (parent.kind == Kind::Application && has_data && may_have_options).then(|| {
-        format!(
-            "In {}, add Prune=false to each Namespace, CRD and volume that has sync-options of its own",
-            parent.object.title()
-        )
-    })
+    parent.kind == Kind::Application && has_data && may_have_options
 }
 
-/// Returns the commands that protect all children of each parent that loses a child. Children often share a file.
+/// Returns the calls that protect all children of each parent that loses a child. Children often share a file.
 pub(crate) fn of_children(all: &[Application<'_>], above: &BTreeSet<usize>) -> Vec<String> {
     let mut protected = BTreeMap::<_, BTreeSet<usize>>::new();
     for parent in above.iter().filter(|it| !going_children(all, **it).is_empty()).map(|it| &all[*it]) {
@@ -101,9 +83,12 @@ pub(crate) fn of_children(all: &[Application<'_>], above: &BTreeSet<usize>) -> V
         let is_deleted = |it: &usize| all[*it].kind == Kind::ApplicationSet && above.contains(it);
         protected.entry(annotation).or_default().extend(parent.children.iter().filter(|it| !is_deleted(it)));
     }
-    let mut commands = Vec::new();
+    let mut calls = Vec::new();
     for (annotation, children) in protected {
-        commands.extend(batches(all, children).iter().map(|it| annotate(&it.arguments, annotation)));
+        for batch in batches(all, children) {
+            let start = [annotation, "-n"].map(str::to_owned);
+            calls.push(call(batch.home, "protect", start.into_iter().chain(batch.address())));
+        }
     }
-    commands
+    calls
 }

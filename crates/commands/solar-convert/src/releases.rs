@@ -7,7 +7,10 @@ use serde_json::{Value, json};
 
 use crate::application::{Application, Content};
 use crate::checkout::relative;
-use crate::json::{is_set, put};
+use crate::defaults::Defaults;
+use crate::earlier::Earlier;
+use crate::json::{fields, is_set, put};
+use crate::layout::Entries;
 use crate::output::{ASIDE, File, manifest};
 use crate::{LABEL, Options, names, values};
 
@@ -16,14 +19,35 @@ const MAX_OVERRIDES: usize = 64;
 
 type Members<'a> = Vec<&'a Application<'a>>;
 
-/// Returns one file for each application with its overlays, and the names of the Releases for the `moving` applications.
+/// The Releases of all applications.
+#[derive(Default)]
+pub(crate) struct Releases {
+    /// One file for each application, and its overlays.
+    pub files: Vec<File>,
+    /// The names of the Releases for the applications that move, by unique name.
+    pub names: BTreeMap<String, Vec<String>>,
+    /// The Releases that `--canary` does not protect, by the reason.
+    pub without_canary: Entries,
+}
+
+/// What lies around the Releases.
+pub(crate) struct Setting<'a> {
+    pub options: &'a Options,
+    pub defaults: &'a Defaults,
+    pub earlier: &'a Earlier,
+}
+
+/// Returns the Releases of the `moving` applications, and the drafts of those that are set `aside`.
 pub(crate) fn files<'a>(
     moving: &[&'a Application<'a>],
     aside: &[&'a Application<'a>],
-    options: &Options,
-) -> (Vec<File>, Vec<String>) {
-    let mut taken: BTreeSet<_> = moving.iter().chain(aside).map(|it| it.name.clone()).collect();
-    let (mut files, mut named, mut releases) = (Vec::new(), BTreeSet::new(), Vec::new());
+    setting: &Setting<'_>,
+) -> Releases {
+    // A Release of an earlier move keeps its name and its clusters.
+    let mut named = setting.earlier.releases.clone();
+    let mut taken: BTreeSet<_> =
+        moving.iter().chain(aside).map(|it| &it.name).chain(&setting.earlier.names).cloned().collect();
+    let (mut releases, options) = (Releases::default(), setting.options);
     for (folder, applications) in [("releases", moving), (ASIDE, aside)] {
         let mut by_name = BTreeMap::<_, Members<'_>>::new();
         for application in applications {
@@ -32,26 +56,67 @@ pub(crate) fn files<'a>(
         for (unique, mut members) in by_name {
             members.sort_by_key(|it| &it.target);
             let (mut documents, mut first) = (Vec::new(), None);
-            for group in groups(&members) {
-                let name = if named.insert(unique) {
+            let mut groups = groups(&members);
+            // The Release with the canary gets the plain name.
+            groups.sort_by_key(|all| !all.iter().any(|it| Some(&it.target) == options.canary.as_ref()));
+            for group in groups {
+                let name = if named.insert(unique.clone()) {
                     unique.clone()
                 } else {
                     names::take(&mut taken, &[format!("{unique}-{}", group[0].target)])
                 };
-                documents.push(manifest(
-                    "Release",
-                    &name,
-                    options,
-                    spec(&group, Path::new(folder), &name, options, &mut files),
-                ));
-                releases.extend((folder != ASIDE).then(|| name.clone()));
+                let spec = spec(&group, Path::new(folder), &name, setting, &mut releases.files);
+                documents.push(manifest("Release", &name, options, spec));
+                if folder != ASIDE {
+                    releases.names.entry(unique.clone()).or_default().push(name.clone());
+                    if let Some(why) =
+                        options.canary.as_ref().and_then(|it| lacks_canary(&group, &members, it))
+                    {
+                        releases.without_canary.entry(why).or_default().insert(name.clone());
+                    }
+                }
                 first.get_or_insert(name);
             }
             let path = Path::new(folder).join(format!("{}.yaml", first.unwrap_or_default()));
-            files.push(File::new(path, &comments(&members), &documents));
+            releases.files.push(File::new(path, &comments(&members), &documents));
         }
     }
-    (files, releases)
+    releases
+}
+
+/// Returns why the Release for `group` does not run on `canary`. `members` are all clusters of its application.
+fn lacks_canary(group: &[&Application<'_>], members: &[&Application<'_>], canary: &str) -> Option<String> {
+    if group.iter().any(|it| it.target == canary) {
+        return None;
+    }
+    let Some(tried) = members.iter().find(|it| it.target == canary) else {
+        return Some(format!("They do not run on {canary}. Give them `rollout.stages`"));
+    };
+    let (own, other) = (fields(&group[0].spec), fields(&tried.spec));
+    let differing = own.iter().chain(&other).filter(|it| !own.contains(it) || !other.contains(it));
+    let mut differing: BTreeSet<_> = differing.map(|it| it.0.as_str()).collect();
+    match (&group[0].content, &tried.content) {
+        (own, other) if own == other || can_be_variant(group[0]) && can_be_variant(tried) => {}
+        (Some(Content::Published(own)), Some(Content::Published(other)))
+            if own["url"] == other["url"] && own["name"] == other["name"] =>
+        {
+            differing.insert("chart.version");
+        }
+        _ if group[0].folder.is_some() && tried.folder.is_some() => {
+            return Some(format!(
+                "Their folder differs from that of {canary}, and folders with CRDs cannot be variants. Give the CRDs a Release of their own"
+            ));
+        }
+        _ => drop(differing.insert("chart")),
+    }
+    Some(if differing.is_empty() {
+        format!("The Release for {canary} has no room for further overrides. Give them `rollout.stages`")
+    } else {
+        let fields = Vec::from_iter(differing).join(", ");
+        format!(
+            "They differ from the Release for {canary} in {fields}. Make that equal and merge them, or give them `rollout.stages`"
+        )
+    })
 }
 
 fn comments(members: &[&Application<'_>]) -> Vec<String> {
@@ -68,8 +133,8 @@ fn groups<'a>(members: &[&'a Application<'a>]) -> Vec<Members<'a>> {
     let mut groups: Vec<(Members<'_>, Members<'_>)> = Vec::new();
     for member in members.iter().copied() {
         let is_alike = |it: &&Application<'_>| {
-            (&it.values, &it.values_files, &it.content)
-                == (&member.values, &member.values_files, &member.content)
+            (it.provenance.source, &it.values, &it.values_files, &it.content)
+                == (member.provenance.source, &member.values, &member.values_files, &member.content)
         };
         let fits = |(all, distinct): &(Members<'_>, Members<'_>)| {
             let same_chart =
@@ -108,16 +173,18 @@ fn spec(
     group: &[&Application<'_>],
     folder: &Path,
     name: &str,
-    options: &Options,
+    setting: &Setting<'_>,
     files: &mut Vec<File>,
 ) -> Value {
+    let Setting { options, defaults, .. } = setting;
     let (mut spec, here) = (group[0].spec.clone(), options.output.join(folder));
     spec["uniqueName"] = json!(group[0].name);
-    spec["defaults"] = json!("Safe");
+    put(&mut spec, "defaults", (defaults.spec["defaults"] != "Safe").then_some("Safe"));
     spec["deletionPolicy"] = json!("Keep");
     spec["targetSelector"] = selector(group.iter().map(|it| &it.target));
-    if let Some(canary) =
-        options.canary.as_ref().filter(|canary| group.iter().any(|it| it.target == **canary))
+    if let Some(canary) = &options.canary
+        && !defaults.has_stages()
+        && group.iter().any(|it| it.target == *canary)
     {
         spec["rollout"] = json!({ "stages": [{ "name": "canary", "targetSelector": selector([canary]) }] });
     }
@@ -171,18 +238,22 @@ fn add_values(spec: &mut Value, group: &[&Application<'_>], own: &[Value], here:
     let paths = |files: &[PathBuf]| files.iter().map(|it| relative(here, it)).collect::<Vec<_>>();
     // Values win over all files, so they cannot be shared below the files of an override.
     let has_own_files = group.iter().any(|it| it.values_files.len() > common);
-    let shared = if has_own_files { json!({}) } else { values::shared(&own.iter().collect::<Vec<_>>()) };
-    let mut overrides: Vec<(Value, Vec<&String>)> = Vec::new();
+    // Values from separate files stay separate, so that an edit for one cluster does not reach the others.
+    let provenance = &group[0].provenance;
+    let is_mixed = group.iter().any(|it| it.provenance.source != provenance.source);
+    let candidates: Vec<_> = own.iter().chain(provenance.common.as_deref().filter(|_| is_mixed)).collect();
+    let shared = if has_own_files { json!({}) } else { values::shared(&candidates) };
+    let mut overrides: Vec<(Value, usize, Vec<&String>)> = Vec::new();
     for (member, values) in group.iter().zip(own) {
-        let mut entry = json!({});
+        let (mut entry, source) = (json!({}), member.provenance.source);
         put(&mut entry, "valuesFiles", paths(&member.values_files[common..]));
         put(&mut entry, "values", values::rest(values, &shared));
-        match overrides.iter_mut().find(|it| it.0 == entry) {
-            Some((_, targets)) => targets.push(&member.target),
-            None => overrides.push((entry, vec![&member.target])),
+        match overrides.iter_mut().find(|it| it.1 == source && it.0 == entry) {
+            Some((.., targets)) => targets.push(&member.target),
+            None => overrides.push((entry, source, vec![&member.target])),
         }
     }
-    let finish = |(mut entry, targets): (Value, Vec<&String>)| {
+    let finish = |(mut entry, _, targets): (Value, usize, Vec<&String>)| {
         entry["targetSelector"] = selector(targets);
         entry
     };

@@ -1,105 +1,138 @@
-//! Prints the counts, and all that is different after the move.
+//! Says what becomes of the applications, and what is different after the move.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use solar_build::defaults;
-
-use crate::application::{Application, Content, Fate};
+use crate::application::{Application, Fate, Kind, Verdict};
 use crate::checkout::relative;
-use crate::output::{ASIDE, one_line};
-use crate::{Disk, Options};
+use crate::defaults::Defaults;
+use crate::layout::{self, Entries, Section, Shortening};
+use crate::output::{ASIDE, File, STEPS};
+use crate::releases::Releases;
+use crate::{Options, family, snapshot};
 
-/// Texts, each with the names that it is about.
-type Section<'a> = BTreeMap<&'a str, BTreeSet<String>>;
+/// The file with the report in full.
+const FILE: &str = ".report.txt";
+/// The most lines of a report with its steps. Each application that is set aside may add one.
+const LIMIT: usize = 100;
+/// The most lines that the steps may take of these.
+const STEPS_LIMIT: usize = 40;
 
-pub(crate) fn write(all: &[Application<'_>], releases: usize, options: &Options, disk: &dyn Disk) -> String {
+/// Returns the report, which leaves room for `steps`, and the file that has it without cuts.
+pub(crate) fn write(
+    all: &[Application<'_>],
+    releases: &Releases,
+    defaults: &Defaults,
+    steps: &str,
+    options: &Options,
+) -> (String, File) {
     let with = |fate: Fate| all.iter().filter(move |it| it.fate == fate);
-    let (mut left_out, mut obstacles, mut notes, mut restarts) =
-        (Section::new(), Section::new(), Section::new(), Section::new());
-    for (fate, why) in [
-        (Fate::Retires, "They only create applications that move, and are deleted with them"),
-        (Fate::Creates, "They only create applications or sources, and stay"),
-        (Fate::IsFlux, "They are Flux itself or its root, and stay"),
-    ] {
-        left_out.entry(why).or_default().extend(with(fate).map(|it| it.object.title()));
-    }
-    let adopted = with(Fate::IsOurs).filter_map(|it| it.object.release());
-    left_out.insert(
-        "They are Releases already. These files do not select the clusters that they have moved on",
-        adopted.map(str::to_owned).collect(),
+    let moving: Vec<_> = with(Fate::Moves).collect();
+    let show = |name: &str| relative(&options.directory, &options.output.join(name));
+    let section = |title: &str, weight, entries| Section {
+        title: title.to_owned(),
+        entries,
+        weight,
+        shortening: Shortening::Cut,
+    };
+    let obstacles =
+        collect(with(Fate::SetAside).flat_map(|it| it.obstacles.iter().map(|why| (why, &it.name))));
+    let notes = moving.iter().flat_map(|it| it.notes.iter().chain(&it.doubts).map(|what| (what, &it.name)));
+    let (restarts, uncompared) = (restarts(&moving), uncompared(&moving));
+    let no_restarts = match (restarts.is_empty(), uncompared.is_empty()) {
+        (false, _) => "",
+        (true, true) => "Restarts: none.\n\n",
+        (true, false) => "Restarts: none among the applications that were compared.\n\n",
+    };
+    let sections = [
+        section("Left out", 1, left_out(all)),
+        section("Found in the parents that are left out, for information only", 1, remarks(all)),
+        Section {
+            shortening: Shortening::LinePerItem,
+            ..section(&format!("Set aside in {}", show(ASIDE)), 3, obstacles)
+        },
+        section("Different after the move", 6, collect(notes)),
+        section(
+            "The Releases are a snapshot. Edits of these no longer reach the applications that move",
+            8,
+            snapshot::entries(all, options),
+        ),
+        section("Releases without a canary", 3, releases.without_canary.clone()),
+        section(&format!("{} also applies", defaults.file), 3, defaults.entries(&moving, options)),
+        section("Not converted", 2, surroundings(all)),
+        section("Not compared, so they may differ, restart, or have hooks of Argo CD", 3, uncompared),
+        section("Restarts", 3, restarts),
+    ];
+    let count = |fate: Fate| with(fate).map(|it| &it.name).collect::<BTreeSet<_>>().len();
+    let end = format!(
+        "{no_restarts}Applications: {} converted, {} set aside, {} left out. Releases: {}. Targets: {}.\n",
+        count(Fate::Moves),
+        count(Fate::SetAside),
+        count(Fate::Retires) + count(Fate::Creates) + count(Fate::IsFlux),
+        releases.names.values().flatten().count(),
+        moving.iter().map(|it| &it.target).collect::<BTreeSet<_>>().len()
     );
-    for application in with(Fate::SetAside) {
-        for why in &application.obstacles {
-            obstacles.entry(why).or_default().insert(application.name.clone());
-        }
+    let steps = layout::wrapped(steps, STEPS_LIMIT, &show(STEPS));
+    let room = LIMIT.saturating_sub(end.lines().count() + steps.lines().count());
+    let whole = File::text(FILE.into(), &(layout::whole(&sections) + &end));
+    (layout::fitted(&sections, room, &show(FILE)) + &end + &steps, whole)
+}
+
+/// Groups the items by their texts.
+fn collect(pairs: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>) -> Entries {
+    let mut entries = Entries::new();
+    for (text, item) in pairs {
+        entries.entry(text.into()).or_default().insert(item.into());
     }
-    for application in with(Fate::Moves) {
-        for what in application.notes.iter().chain(&application.doubts) {
-            notes.entry(what).or_default().insert(application.name.clone());
-        }
-    }
-    let mut remarks = Section::new();
+    entries
+}
+
+fn left_out(all: &[Application<'_>]) -> Entries {
+    collect(all.iter().filter_map(|it| {
+        let why = match it.fate {
+            Fate::Retires => "They only create applications that move, and are deleted with them",
+            Fate::Creates => "They only create applications or sources, and stay",
+            Fate::IsFlux => "They are Flux itself or its root, and stay",
+            Fate::IsOurs => {
+                let why = "They are Releases already. These files do not select the clusters that they have moved on";
+                return Some((why, it.object.release()?.to_owned()));
+            }
+            Fate::Moves | Fate::SetAside => return None,
+        };
+        Some((why, it.object.title()))
+    }))
+}
+
+fn remarks(all: &[Application<'_>]) -> Entries {
     let is_left_out = |it: &&Application<'_>| {
         matches!(it.fate, Fate::Retires | Fate::Creates) || it.fate == Fate::IsFlux && !it.children.is_empty()
     };
-    let findings: Vec<_> = all
-        .iter()
-        .filter(is_left_out)
-        .flat_map(|parent| parent.obstacles.iter().chain(&parent.notes).map(move |it| (fact(it), parent)))
-        .collect();
-    for (what, parent) in &findings {
-        remarks.entry(what).or_default().insert(parent.object.title());
-    }
-    let has_chart =
-        |it: &&Application<'_>| matches!(it.content, Some(Content::Published(_) | Content::Chart(_)));
-    restarts.insert(
-        "Helm renders their chart again, which `convert` does not. Pods may restart once, for example if they have a random value, \
-         the time, `.Release.Revision` or the digest of the chart",
-        with(Fate::Moves).filter(has_chart).map(|it| it.name.clone()).collect(),
-    );
-    restarts.insert(
-        "The version of their chart gets a suffix. Pods that have this version in a label or a checksum restart once",
-        with(Fate::Moves).filter(|it| it.may_restart).map(|it| it.name.clone()).collect(),
-    );
-    let count = |fate: Fate| with(fate).map(|it| &it.name).collect::<BTreeSet<_>>().len();
-    let targets: BTreeSet<_> = with(Fate::Moves).map(|it| &it.target).collect();
-    let mut text = String::new();
-    for (title, section) in [
-        ("Left out".to_owned(), &left_out),
-        ("Found in the parents that are left out, for information only".to_owned(), &remarks),
-        (format!("Set aside in {}", relative(&options.directory, &options.output.join(ASIDE))), &obstacles),
-        ("Different after the move".to_owned(), &notes),
-        ("Not converted".to_owned(), &surroundings(all)),
-    ] {
-        text += &print(&title, section);
-    }
-    text += &match print("Restarts", &restarts) {
-        none if none.is_empty() => {
-            "Restarts: no chart moves. Manifests only restart Pods if they differ from what runs.\n\n"
-                .to_owned()
-        }
-        some => some,
-    };
-    text.extend(defaults_above(options, disk));
-    let left_out = count(Fate::Retires) + count(Fate::Creates) + count(Fate::IsFlux);
-    text + &format!(
-        "Applications: {} converted, {} set aside, {left_out} left out. Releases: {releases}. Targets: {}.\n",
-        count(Fate::Moves),
-        count(Fate::SetAside),
-        targets.len()
-    )
+    collect(all.iter().filter(is_left_out).flat_map(|parent| {
+        // The child that holds it back is among the applications that are set aside.
+        let obstacles = parent.obstacles.iter().filter(|it| !it.ends_with(family::CHILD_STAYS));
+        obstacles.chain(&parent.notes).map(|it| (fact(it), parent.object.title()))
+    }))
 }
 
-/// Returns a note if a file of defaults applies to the output.
-fn defaults_above(options: &Options, disk: &dyn Disk) -> Option<String> {
-    let mut files = options.output.ancestors().map(|it| it.join(defaults::FILE));
-    let file = files.find(|it| disk.text(it).is_some_and(|text| text.contains(defaults::KIND)))?;
-    let stages = if options.canary.is_some() { " The stage of --canary replaces its stages." } else { "" };
-    Some(format!(
-        "Defaults: {} also applies to these Releases, which this report does not cover. If it has restartOnConfig, Pods of \
-         manifests that use a ConfigMap or a Secret of their folder restart once.{stages}\n\n",
-        one_line(&relative(&options.directory, &file))
+fn restarts(moving: &[&Application<'_>]) -> Entries {
+    let workloads = collect(moving.iter().flat_map(|it| it.verdict.restarts().map(|what| (&it.name, what))));
+    let known = workloads.into_iter().map(|(name, workloads)| {
+        (
+            "The Pods of these workloads restart once",
+            format!("{name} ({})", Vec::from_iter(workloads).join(", ")),
+        )
+    });
+    let accepted = moving.iter().filter(|it| matches!(it.verdict, Verdict::Differs(_) | Verdict::Invalid(_)));
+    collect(known.chain(
+        accepted.map(|it| ("They were accepted with other objects, so Pods may restart", it.name.clone())),
     ))
+}
+
+fn uncompared(moving: &[&Application<'_>]) -> Entries {
+    collect(moving.iter().filter_map(|it| match &it.verdict {
+        Verdict::NotCompared(why) => Some((why.as_str(), &it.name)),
+        Verdict::Unrendered => Some(("Nothing was rendered", &it.name)),
+        _ => None,
+    }))
 }
 
 /// Returns a finding without what to do about it, which only an application with a Release needs.
@@ -112,30 +145,23 @@ fn fact(finding: &str) -> String {
 }
 
 /// Returns the image automation and the notifications.
-fn surroundings(all: &[Application<'_>]) -> Section<'static> {
+fn surroundings(all: &[Application<'_>]) -> Entries {
     const IMAGES: &str = "Image automation does not edit Releases. See `solar-controller docs pipelines#new-images-and-charts-with-renovate`";
     const CHAT: &str =
         "Notifications do not cover Releases. See `solar-controller docs monitoring#messages-in-a-chat`";
     let homes: BTreeMap<_, _> = all.iter().map(|it| (&it.home.name, it.home)).collect();
-    let mut found = Section::new();
-    for object in homes.values().flat_map(|it| it.objects()) {
+    let mut found = Entries::new();
+    let others =
+        homes.values().flat_map(|it| it.objects()).filter(|it| Kind::of(&it.group, &it.kind).is_none());
+    for object in others.chain(all.iter().filter(|it| it.fate == Fate::Moves).map(|it| it.object)) {
         for (text, kind, prefix) in [
             (IMAGES, "ImageUpdateAutomation", "argocd-image-updater.argoproj.io/"),
             (CHAT, "Alert", "notifications.argoproj.io/"),
         ] {
             if object.kind == kind || object.has_key(prefix) {
-                found.entry(text).or_default().insert(object.title());
+                found.entry(text.to_owned()).or_default().insert(object.title());
             }
         }
     }
     found
-}
-
-fn print(title: &str, section: &Section<'_>) -> String {
-    let mut lines = Vec::new();
-    for (text, names) in section.iter().filter(|it| !it.1.is_empty()) {
-        let names: Vec<_> = names.iter().map(String::as_str).collect();
-        lines.push(format!("  - {}:\n      {}\n", one_line(text), one_line(&names.join(", "))));
-    }
-    if lines.is_empty() { String::new() } else { format!("{}:\n{}\n", one_line(title), lines.concat()) }
 }

@@ -54,16 +54,11 @@ impl Entry {
 /// What a text in a folder hints at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Sign {
+    /// A manifest is a hook for Argo CD, and not for Helm.
     ArgoHook,
     ArgoWave,
     ArgoOptions,
     HelmHook,
-    Lookup,
-    OwnVersion,
-    /// A template has a block that starts with `>`.
-    FoldedText,
-    /// A key in `values.yaml` is null.
-    NullDefault,
     /// A file that Argo CD evaluates, or that changes the settings of its Application.
     ArgoProgram,
     /// `build` would read other files of this plain folder than the old tool.
@@ -150,7 +145,6 @@ impl Walk<'_> {
 
     fn look_for_annotations(&mut self, content: &str) {
         for (key, sign) in [
-            ("argocd.argoproj.io/hook", Sign::ArgoHook),
             ("argocd.argoproj.io/sync-wave", Sign::ArgoWave),
             ("argocd.argoproj.io/sync-options", Sign::ArgoOptions),
         ] {
@@ -174,14 +168,9 @@ impl Walk<'_> {
             } else if has_extension(&name, &["yaml", "yml", "tpl"]) {
                 let content = self.disk.text(&path).unwrap_or_default();
                 self.look_for_annotations(&content);
-                self.sign_if(content.contains("lookup \""), Sign::Lookup);
-                self.sign_if(content.contains("Chart.Version"), Sign::OwnVersion);
                 match &*name {
                     "Chart.yaml" => self.dependencies(folder, &content),
-                    "values.yaml" if !folder.ends_with("templates") => {
-                        let values = documents(&content).unwrap_or_default();
-                        self.sign_if(values.iter().any(has_null), Sign::NullDefault);
-                    }
+                    "values.yaml" if !folder.ends_with("templates") => {}
                     _ => self.template(&content),
                 }
             }
@@ -202,8 +191,6 @@ impl Walk<'_> {
 
     /// Finds the kinds in a template, which is no YAML yet.
     fn template(&mut self, content: &str) {
-        let folds = |line: &str| [" >", " >-", " >+"].iter().any(|it| line.trim_end().ends_with(it));
-        self.sign_if(content.lines().any(folds), Sign::FoldedText);
         let mut group = "";
         for (key, value) in content.lines().filter_map(|it| it.split_once(':')) {
             let value = value.trim().trim_matches(['"', '\'']);
@@ -315,7 +302,10 @@ impl Walk<'_> {
             self.scan
                 .substituted
                 .extend((content.contains("${") && object.to_string().contains("${")).then(key));
-            self.sign_if(object["metadata"]["annotations"]["helm.sh/hook"].is_string(), Sign::HelmHook);
+            let [of_helm, of_argo] = ["helm.sh/hook", "argocd.argoproj.io/hook"]
+                .map(|it| object["metadata"]["annotations"][it].is_string());
+            self.sign_if(of_helm, Sign::HelmHook);
+            self.sign_if(of_argo && !of_helm, Sign::ArgoHook);
             self.sign_if(
                 !is_patch && name.is_empty() && object["metadata"]["generateName"].is_string(),
                 Sign::Nameless,
@@ -365,12 +355,8 @@ impl Walk<'_> {
     }
 }
 
-fn has_null(values: &Value) -> bool {
-    values.as_object().is_some_and(|map| map.values().any(|it| it.is_null() || has_null(it)))
-}
-
 /// Returns whether the labels or annotations in `metadata` turn the substitution off.
-fn opts_out(metadata: &Value) -> bool {
+pub(crate) fn opts_out(metadata: &Value) -> bool {
     ["labels", "annotations"].iter().any(|it| metadata[it][OPT_OUT] == "disabled")
 }
 

@@ -26,6 +26,29 @@ pub(crate) fn rest(own: &Value, shared: &Value) -> Value {
     own.as_object().into_iter().flatten().filter_map(entry).collect()
 }
 
+/// Merges the map `more` into the map `values`. Anything else adds nothing.
+pub(crate) fn add(values: &mut Value, more: Value) {
+    let Value::Object(more) = more else { return };
+    for (key, value) in more {
+        match &mut values[&key] {
+            known if known.is_object() && value.is_object() => add(known, value),
+            known => *known = value,
+        }
+    }
+}
+
+/// Removes from `values` all that `other` sets.
+pub(crate) fn remove(values: &mut Value, other: &Value) {
+    let Some(entries) = values.as_object_mut() else { return };
+    entries.retain(|key, value| match other.get(key) {
+        Some(inner) if inner.is_object() && value.is_object() => {
+            remove(value, inner);
+            crate::json::is_set(value)
+        }
+        found => found.is_none(),
+    });
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

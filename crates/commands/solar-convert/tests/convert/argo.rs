@@ -38,23 +38,31 @@ fn the_applications_of_a_set_become_one_release_whose_values_still_win_over_its_
         "driftDetection": { "mode": "enabled" },
     });
     assert_eq!(spec["helm"], helm);
-    outcome.assert_says(&[
-        "and are deleted with them:\n      ApplicationSet flux-system/shop\n",
-        "delete applicationsets.argoproj.io shop -n flux-system --context hub --ignore-not-found --cascade=orphan",
-        "applications.argoproj.io shop-prod shop-test -n flux-system --context hub",
-        r#""finalizers":null"#,
-        "--wait",
-        "kubectl delete applications.argoproj.io",
-    ]);
+    outcome.assert_says(&["and are deleted with them:\n      ApplicationSet flux-system/shop\n"]);
+    outcome.assert_calls(
+        "stop_all",
+        &[
+            "on hub stop_set flux-system shop ",
+            r#""finalizers":null"#,
+            "flux-system applications.argoproj.io shop-prod shop-test\n",
+        ],
+    );
+    outcome.assert_calls("delete_all", &["on hub delete ", "applications.argoproj.io shop-prod shop-test\n"]);
 }
 
 #[test]
 fn what_only_argo_cd_can_do_sets_an_application_aside() {
-    let hook = ("lib/templates/job.yaml", "    \"argocd.argoproj.io/hook\": PreSync");
-    let local = ("shop/Chart.yaml", "dependencies: [{repository: 'file://../lib'}]");
+    let hook =
+        "apiVersion: v1\nkind: Pod\nmetadata: {name: a, annotations: {argocd.argoproj.io/hook: PreSync}}";
     let manifest = ("shop/a.yaml", CONFIG_MAP);
     for (source, more, files, why) in [
-        (json!({}), json!({}), vec![local, hook], "It has hooks of Argo CD"),
+        (json!({}), json!({}), vec![("shop/a.yaml", hook)], "It has hooks of Argo CD"),
+        (
+            json!({ "helm": { "parameters": [{ "name": "tag", "value": "20310412" }] } }),
+            json!({}),
+            vec![CHART, ("shop/templates/a.yaml", CONFIG_MAP)],
+            "The parameter tag is a long number",
+        ),
         (json!({ "plugin": {} }), json!({}), vec![manifest], "spec.source.plugin: "),
         (json!({}), json!({}), vec![("shop/a.jsonnet", "")], "Jsonnet"),
         (json!({}), json!({}), vec![CHART], "has no objects"),
@@ -95,28 +103,11 @@ fn what_only_argo_cd_can_do_sets_an_application_aside() {
 }
 
 #[test]
-fn a_hook_that_has_run_may_be_one_of_helm_if_a_dependency_was_not_read() {
+fn a_hook_that_has_run_sets_an_application_aside_that_was_not_compared() {
     let mut shop = application("shop", json!({}), json!({}));
     shop["status"]["operationState"]["syncResult"]["resources"] = json!([{ "hookType": "PreSync" }]);
     Outcome::of(&[("prod", vec![shop])], &[WITH_DEPENDENCY, ("shop/templates/a.yaml", CONFIG_MAP)])
         .assert_aside("shop", "It has run hooks. Check");
-}
-
-#[test]
-fn what_flux_renders_in_another_way_is_named() {
-    let (own, nulls) = (json!(["values.yaml"]), "a:\n  b:\n");
-    for (chart, template, values, listed, expected) in [
-        (CHART, "a: |\n  b", "a: >\n  b", &own, [false, false]),
-        (CHART, "a: >-\r\n  b", "a: 1", &own, [true, false]),
-        (WITH_DEPENDENCY, "a: b", "a: 1", &own, [true, false]),
-        (CHART, "a: b", nulls, &own, [false, true]),
-        (CHART, "a: b", nulls, &json!([]), [false, false]),
-    ] {
-        let shop = application("shop", json!({ "helm": { "valueFiles": listed } }), json!({}));
-        let files = [chart, ("shop/templates/a.yaml", template), ("shop/values.yaml", values)];
-        let report = Outcome::of(&[("prod", vec![shop])], &files).report;
-        assert_eq!(["folded text", "keys are null"].map(|it| report.contains(it)), expected, "{report}");
-    }
 }
 
 #[test]
@@ -190,19 +181,22 @@ fn a_parent_with_namespaces_stays_and_is_kept_from_pruning_them() {
         ],
     );
     outcome.assert_aside("root", "would deliver them a second time");
-    outcome.assert_says(&[
-        "patch applications.argoproj.io root ",
-        "annotate namespaces shop ",
-        "Prune=false,Delete=false",
-        "annotate applications.argoproj.io shop ",
-        "patch applications.argoproj.io shop ",
-        "In Application flux-system/root, add Prune=false",
-        "Resume the parents",
-        "{{if not .requiresPruning}}",
-        "grep -Fx -e flux-system_shop_argoproj.io_Application ",
-        r#"{"automated":{"prune":true}}"#,
-        "kubectl delete applications.argoproj.io shop ",
-    ]);
+    outcome.assert_calls(
+        "stop_all",
+        &[
+            "applications.argoproj.io root\n",
+            "Prune=false,Delete=false",
+            "namespaces shop\n",
+            "Prune=false,Delete=false' -n flux-system applications.argoproj.io shop\n",
+            " merge ",
+            "applications.argoproj.io shop\n",
+        ],
+    );
+    outcome.assert_says(&["Add Prune=false", "in Application flux-system/root"]);
+    let dropped = "list_resources flux-system applications.argoproj.io root -- flux-system_shop_argoproj.io_Application";
+    outcome.assert_calls("check_edit", &[dropped]);
+    outcome.assert_calls("resume_all", &[r#"{"automated":{"prune":true}}"#]);
+    outcome.assert_calls("delete_all", &["applications.argoproj.io shop\n"]);
 }
 
 #[test]

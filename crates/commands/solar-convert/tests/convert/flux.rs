@@ -92,7 +92,7 @@ fn a_field_without_an_equal_sets_its_application_aside_until_it_is_accepted() {
         let clusters = [("prod", cluster(&[helm_release("web", more)]))];
         let outcome = Outcome::of(&clusters, &[]);
         outcome.assert_aside("web", why);
-        assert!(!outcome.report.contains("kubectl"));
+        assert!(outcome.calls("stop_all").is_empty());
         let mut options = options();
         options.accepted.insert("web".to_owned());
         Outcome::with(&options, &clusters, &[]).assert_says(&["Accepted: ", why, "1 converted"]);
@@ -161,20 +161,27 @@ fn parents_stop_first_and_resume_last_and_no_helm_release_is_delivered_twice() {
     assert_eq!(outcome.spec("web-manifests")["helm"]["releaseName"], "web-manifests");
     assert_eq!(outcome.spec("base")["helm"]["releaseName"], "base-manifests");
     assert_eq!(outcome.spec("web")["dependsOn"], json!([{ "name": "base" }]));
+    outcome.assert_calls(
+        "stop_all",
+        &[
+            "kustomizations.kustomize.toolkit.fluxcd.io root\n",
+            "kustomizations.kustomize.toolkit.fluxcd.io web\n",
+            "namespaces shop\n",
+            r#"{"suspend":true}}' flux-system helmreleases.helm.toolkit.fluxcd.io web"#,
+        ],
+    );
     outcome.assert_says(&[
-        "kubectl label targets.solar.opendefense.cloud prod -n fleet cluster=prod",
-        "patch kustomizations.kustomize.toolkit.fluxcd.io root ",
-        "patch kustomizations.kustomize.toolkit.fluxcd.io web ",
-        "annotate namespaces shop ",
-        "patch helmreleases.helm.toolkit.fluxcd.io web ",
-        "--wait",
         "From Kustomization flux-system/root in root, remove Kustomization flux-system/web (prod)",
-        r#"rev-parse HEAD)" != c0ffee || ! echo 'Commit and push"#,
-        "kubectl get gitrepositories",
-        r#"-o jsonpath={.status.artifact.revision} | grep -F "$head""#,
-        r#""spec":{"suspend":null}"#,
-        r#""spec":{"suspend":true}}' && kubectl delete helmreleases"#,
     ]);
+    outcome.assert_calls(
+        "check_edit",
+        &[
+            "has_new_commit . c0ffee",
+            "on prod until_fetched . .status.artifact.revision flux-system gitrepositories",
+        ],
+    );
+    outcome.assert_calls("resume_all", &[r#""spec":{"suspend":null}"#]);
+    outcome.assert_calls("delete_all", &[r#""spec":{"suspend":true}}' flux-system helmreleases"#]);
 }
 
 #[test]
@@ -184,7 +191,9 @@ fn a_parent_stays_with_a_child_that_stays_and_must_not_wait_for_what_is_deleted(
     outcome.assert_says(&[
         "From dependsOn of Kustomization flux-system/web, remove Kustomization flux-system/base",
     ]);
-    assert!(!outcome.report.contains("kubectl patch helmreleases"));
+    assert!(
+        !outcome.calls("stop_all").iter().any(|it| it.contains(" merge ") && it.contains("helmreleases"))
+    );
 }
 
 #[test]
@@ -257,7 +266,7 @@ fn a_later_run_leaves_its_name_to_a_release_that_has_moved_in() {
 }
 
 #[test]
-fn one_name_in_other_namespaces_is_one_application_unless_a_cluster_has_both() {
+fn one_name_in_two_namespaces_is_two_applications() {
     let web = |namespace: &str| {
         let source = json!({ "kind": "HelmRepository", "name": "charts", "namespace": "flux-system" });
         let mut web =
@@ -265,35 +274,10 @@ fn one_name_in_other_namespaces_is_one_application_unless_a_cluster_has_both() {
         web["metadata"]["namespace"] = json!(namespace);
         web
     };
-    let outcome = Outcome::of(&[("prod", cluster(&[web("a")])), ("test", cluster(&[web("b")]))], &[]);
-    let summary = |it: &Value| json!([it["spec"]["uniqueName"], it["spec"]["targetNamespace"]]);
-    let releases = outcome.documents("releases/web.yaml");
-    assert_eq!(releases.iter().map(summary).collect::<Value>(), json!([["web", "a"], ["web", "b"]]));
-
     let outcome =
         Outcome::of(&[("prod", cluster(&[web("a"), web("b")])), ("test", cluster(&[web("b")]))], &[]);
     assert_eq!(outcome.spec("web")["targetSelector"], on("prod"));
     assert_eq!(outcome.spec("b-web")["targetNamespace"], "b");
-}
-
-#[test]
-fn every_chart_is_announced_as_a_possible_restart() {
-    let source = json!({ "url": "oci://registry.example.com/web", "ref": { "tag": "1.0.0" } });
-    let in_git =
-        json!({ "spec": { "chart": "own", "sourceRef": { "kind": "GitRepository", "name": "git" } } });
-    let objects = [
-        object("OCIRepository", "web", source),
-        object("HelmRelease", "web", json!({ "chartRef": { "kind": "OCIRepository", "name": "web" } })),
-        object("HelmRelease", "own", json!({ "chart": in_git })),
-        kustomization("plain", json!({}), &[]),
-    ];
-    let files = [("own/Chart.yaml", "name: own"), ("plain/a.yaml", CONFIG_MAP)];
-    Outcome::of(&[("prod", cluster(&objects))], &files).assert_says(&[
-        "Restarts:\n",
-        "`.Release.Revision`",
-        ":\n      own, web\n",
-        "3 converted",
-    ]);
 }
 
 #[test]

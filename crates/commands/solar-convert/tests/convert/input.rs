@@ -79,21 +79,19 @@ fn a_hostile_name_stays_in_the_output_and_stays_one_word() {
     let outcome = Outcome::of(&[("a;b", objects)], &[]);
     assert_eq!(
         outcome.files.keys().collect::<Vec<_>>(),
-        [".steps.txt", ".targets.yaml", "registries.yaml", "releases/it-s-here.yaml"]
+        [
+            ".after-edit.sh",
+            ".before-edit.sh",
+            ".names.yaml",
+            ".report.txt",
+            ".steps.txt",
+            ".targets.yaml",
+            "registries.yaml",
+            "releases/it-s-here.yaml"
+        ]
     );
-    outcome.assert_says(&[r"kubectl delete helmreleases.helm.toolkit.fluxcd.io '../../it'\''s $(here)' -n flux-system --context 'a;b'"]);
-}
-
-#[test]
-fn the_report_names_a_file_of_defaults_that_applies_to_the_output() {
-    for (path, text, is_named) in [
-        ("defaults.yaml", "kind: ReleaseDefaults", true),
-        ("fleet/defaults.yaml", "kind: ReleaseDefaults", true),
-        ("other/defaults.yaml", "kind: ReleaseDefaults", false),
-        ("defaults.yaml", "replicas: 1", false),
-    ] {
-        let objects = [sources(), vec![helm_release("web", json!({}))]].concat();
-        let report = Outcome::of(&[("prod", objects)], &[(path, text)]).report;
-        assert_eq!(report.contains(&format!("{path} also applies")), is_named, "{report}");
-    }
+    outcome.assert_calls(
+        "delete_all",
+        &["on 'a;b' delete ", r"helmreleases.helm.toolkit.fluxcd.io '../../it'\''s $(here)'"],
+    );
 }

@@ -3,8 +3,12 @@
 mod argo;
 mod fields;
 mod flux;
+mod identity;
 mod input;
 mod meaning;
+mod report;
+mod scripts;
+mod snapshot;
 mod steps;
 
 use std::collections::BTreeMap;
@@ -56,7 +60,9 @@ fn options() -> Options {
 
 struct Outcome {
     files: BTreeMap<String, String>,
+    /// The report, in which each text and each list is on one line again.
     report: String,
+    printed: String,
 }
 
 impl Outcome {
@@ -83,7 +89,9 @@ impl Outcome {
         );
         let result = convert(&clusters.iter().map(cluster).collect::<Vec<_>>(), options, &disk)?;
         let files = result.files.into_iter().map(|it| (it.path.to_str().unwrap().to_owned(), it.content));
-        Ok(Self { files: files.collect(), report: result.report })
+        let report = result.report.replace(",\n      ", ", ").replace("\n      ", "\0");
+        let report = report.replace("\n    ", " ").replace('\0', "\n      ");
+        Ok(Self { files: files.collect(), report, printed: result.report })
     }
 
     fn documents(&self, path: &str) -> Vec<Value> {
@@ -107,9 +115,21 @@ impl Outcome {
         assert!(!self.files.contains_key(&format!("releases/{name}.yaml")));
     }
 
-    /// Returns the printed commands.
-    fn commands(&self) -> Vec<&str> {
-        self.report.lines().filter_map(|it| it.strip_prefix("  $ ")).collect()
+    /// Returns the calls in the function `name` of a script.
+    fn calls(&self, name: &str) -> Vec<&str> {
+        let scripts = [".before-edit.sh", ".after-edit.sh"].iter().filter_map(|it| self.files.get(*it));
+        let lines = scripts.flat_map(|it| it.lines()).skip_while(|it| *it != format!("{name}() {{")).skip(1);
+        lines.take_while(|it| *it != "}").map(str::trim).filter(|it| *it != ":").collect()
+    }
+
+    /// Asserts that the function `name` of a script has all `parts` in this order.
+    #[track_caller]
+    fn assert_calls(&self, name: &str, parts: &[&str]) {
+        let text = self.calls(name).join("\n") + "\n";
+        let mut rest = &*text;
+        for part in parts {
+            rest = rest.split_once(part).unwrap_or_else(|| panic!("no {part}: {text}")).1;
+        }
     }
 
     /// Asserts that the report has all `parts` in this order.

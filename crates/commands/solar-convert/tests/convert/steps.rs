@@ -21,13 +21,9 @@ fn a_child_that_stays_on_one_cluster_stays_on_all_and_cannot_be_pruned() {
     let outcome = Outcome::of(&clusters, &[ROOT]);
     // No parent creates it on `lab`, so no file leaves git.
     assert_eq!(outcome.spec("web")["targetSelector"], super::on("lab"));
-    outcome.assert_says(&[
-        "It stays on prod",
-        "annotate helmreleases.helm.toolkit.fluxcd.io web -n flux-system --context prod ",
-        "annotate helmreleases.helm.toolkit.fluxcd.io web -n flux-system --context test ",
-        "prune=disabled",
-        "in root, remove HelmRelease flux-system/db (prod, test)",
-    ]);
+    outcome.assert_says(&["It stays on prod", "in root, remove HelmRelease flux-system/db (prod, test)"]);
+    let protection = "protect kustomize.toolkit.fluxcd.io/prune=disabled -n flux-system helmreleases.helm.toolkit.fluxcd.io web";
+    outcome.assert_calls("stop_all", &[&format!("on prod {protection}"), &format!("on test {protection}")]);
     let mut edits = outcome.report.lines().filter(|it| it.contains("remove HelmRelease flux-system/web"));
     assert!(edits.all(|it| it.ends_with("(lab)")));
 }
@@ -63,19 +59,18 @@ fn below_two_parents_a_child_is_protected_first_and_is_only_deleted_once_nothing
     apps["status"] = json!({ "inventory": { "entries": [{ "id": format!("flux-system_{WEB}") }, { "id": "_shop__Namespace" }] } });
     let root = kustomization("root", json!({}), &["apps_helm.toolkit.fluxcd.io_HelmRelease"]);
     let outcome = Outcome::of(&[("prod", cluster(&[root, apps, helm_release("web", json!({}))]))], &[ROOT]);
-    outcome.assert_says(&[
-        "annotate helmreleases.helm.toolkit.fluxcd.io web ",
-        "helm.sh/resource-policy=keep",
-        "Resume the parents",
-        "patch kustomizations.kustomize.toolkit.fluxcd.io root ",
-        "patch helmreleases.helm.toolkit.fluxcd.io apps ",
-        "Delete the old objects",
-        "kubectl get helmreleases.helm.toolkit.fluxcd.io apps ",
-        "grep -Fx -e flux-system_web_helm.toolkit.fluxcd.io_HelmRelease ",
-        "exit 1) && left=$(kubectl get helmreleases.helm.toolkit.fluxcd.io web ",
-        "xargs -r kubectl patch ",
-        " && kubectl delete helmreleases.helm.toolkit.fluxcd.io web ",
-    ]);
+    outcome.assert_calls(
+        "stop_all",
+        &["resource-policy=keep -n flux-system helmreleases.helm.toolkit.fluxcd.io web\n"],
+    );
+    outcome.assert_says(&["Wait until your edit has reached the source of HelmRelease flux-system/apps"]);
+    outcome
+        .assert_calls("resume_all", &["kustomize.toolkit.fluxcd.io root\n", "helm.toolkit.fluxcd.io apps\n"]);
+    outcome.assert_calls(
+        "check_dropped",
+        &["helm.toolkit.fluxcd.io apps -- flux-system_web_helm.toolkit.fluxcd.io_HelmRelease\n"],
+    );
+    outcome.assert_calls("delete_all", &["helmreleases.helm.toolkit.fluxcd.io web\n"]);
 }
 
 #[test]
@@ -88,12 +83,9 @@ fn a_set_that_its_parent_could_create_again_must_preserve_the_objects_and_is_del
         Outcome::of(&[("prod", objects)], &[ROOT, ("shop/a.yaml", CONFIG_MAP)])
     };
     with_set(json!({})).assert_says(&["no steps yet", "preserveResourcesOnDeletion"]);
-    with_set(json!({ "syncPolicy": { "preserveResourcesOnDeletion": true } })).assert_says(&[
-        "Delete the old objects",
-        "-e flux-system_all_argoproj.io_ApplicationSet ",
-        "exit 1) && left=$(kubectl get applicationsets.argoproj.io all ",
-        "--cascade=orphan && left=$(kubectl get applications.argoproj.io shop ",
-    ]);
+    let outcome = with_set(json!({ "syncPolicy": { "preserveResourcesOnDeletion": true } }));
+    outcome.assert_calls("check_dropped", &["root -- flux-system_all_argoproj.io_ApplicationSet\n"]);
+    outcome.assert_calls("delete_all", &["delete_set flux-system all\n", "applications.argoproj.io shop\n"]);
 }
 
 #[test]
@@ -115,24 +107,21 @@ fn merge(target: &mut Value, patch: &Value) {
     }
 }
 
-/// Does to `objects` what the patches and deletions in `command` do.
-fn run(command: &str, objects: &mut Vec<Value>) {
-    for part in command.split(" && ") {
-        let words: Vec<_> = part.split(' ').collect();
-        let ["kubectl", verb @ ("patch" | "delete"), resource, rest @ ..] = &words[..] else { continue };
-        let is_named = |it: &Value| {
-            resource.starts_with(&format!("{}s.", it["kind"].as_str().unwrap().to_lowercase()))
-                && rest.iter().take_while(|it| **it != "-n").any(|name| it["metadata"]["name"] == *name)
-        };
-        assert!(objects.iter().any(is_named), "{part}");
-        if *verb == "delete" {
-            objects.retain(|it| !is_named(it));
-        } else {
-            let patch = serde_json::from_str(rest.last().unwrap().trim_matches('\'')).unwrap();
-            for object in objects.iter_mut().filter(|it| is_named(it)) {
-                merge(object, &patch);
-            }
+/// Does to `objects` what a call that patches or deletes does.
+fn run(call: &str, objects: &mut Vec<Value>) {
+    let words: Vec<_> = call.split(' ').skip(2).collect();
+    let is_among = |it: &Value, resource: &str, names: &[&str]| {
+        resource.starts_with(&format!("{}s.", it["kind"].as_str().unwrap().to_lowercase()))
+            && names.iter().any(|name| it["metadata"]["name"] == *name)
+    };
+    match &words[..] {
+        ["merge", patch, _, resource, names @ ..] => {
+            let patch = serde_json::from_str(patch.trim_matches('\'')).unwrap();
+            objects.iter_mut().filter(|it| is_among(it, resource, names)).for_each(|it| merge(it, &patch));
         }
+        ["delete", _, _, resource, names @ ..] => objects.retain(|it| !is_among(it, resource, names)),
+        ["stop_set", _, name, _] => objects.retain(|it| !is_among(it, "applicationsets.", &[name])),
+        _ => {}
     }
 }
 
@@ -153,19 +142,17 @@ fn a_second_run_gives_the_same_result_until_something_is_stopped_and_then_refuse
     ] {
         let convert = |objects: &[Value]| Outcome::attempt(&options(), &[("prod", objects.to_vec())], &files);
         let first = convert(&objects).unwrap();
-        let commands = first.commands();
-        assert!(commands.iter().all(|it| first.files[".steps.txt"].contains(it)));
-        let (last, earlier) = commands.split_last().unwrap();
-        let mut has_stopped = false;
-        for command in earlier {
-            run(command, &mut objects);
-            has_stopped |= command.contains("kubectl patch");
-            match convert(&objects) {
-                Ok(second) => assert!(!has_stopped && second.files == first.files, "{command}"),
-                Err(why) => assert!(has_stopped && why.contains("finish the steps in .steps.txt"), "{why}"),
-            }
+        assert_eq!(convert(&objects).unwrap().files, first.files);
+        for call in [first.calls("stop_all"), first.calls("resume_all")].concat() {
+            run(call, &mut objects);
+            let saved = call.contains("stop_set").then_some(("fleet/.saved-1/all.yaml", ""));
+            let files = files.into_iter().chain(saved).collect::<Vec<_>>();
+            let why = Outcome::attempt(&options(), &[("prod", objects.clone())], &files).err().unwrap();
+            assert!(why.contains("finish the steps in .steps.txt"), "{why}");
         }
-        run(last, &mut objects);
+        for call in first.calls("delete_all") {
+            run(call, &mut objects);
+        }
         convert(&objects).unwrap().assert_says(&["0 converted"]);
     }
 }
@@ -180,8 +167,8 @@ fn a_run_after_a_move_needs_another_output() {
     assert!(why.contains("fleet/releases/web.yaml has moved in already"), "{why}");
     let mut options = options();
     options.output = "/repo/fleet-2".into();
-    Outcome::with(&options, &[("prod", cluster(&[helm_release("db", json!({}))]))], &files)
-        .assert_says(&["apply -R -f fleet-2 -n fleet --name fleet-2 "]);
+    let second = Outcome::with(&options, &[("prod", cluster(&[helm_release("db", json!({}))]))], &files);
+    assert!(second.files[".before-edit.sh"].contains("\nset='fleet-2'\n"));
 }
 
 #[test]
@@ -191,9 +178,16 @@ fn steps_that_edit_a_parent_need_the_confirmation_that_no_cluster_is_missing() {
     let objects = [helm_release("web", json!({})), kustomization("root", json!({}), &[WEB])];
     let outcome = Outcome::with(&options, &[("edge", cluster(&objects))], &[ROOT]);
     outcome.assert_says(&["1 converted", "no steps yet", "only on edge", "--all-clusters"]);
-    assert!(outcome.commands().is_empty() && outcome.files[".steps.txt"].contains("no steps yet"));
-    Outcome::with(&options, &[("edge", cluster(&objects[..1]))], &[])
-        .assert_says(&["pipeline that applies it, remove HelmRelease flux-system/web", "kubectl delete"]);
+    assert!(
+        [".steps.txt", ".before-edit.sh", ".after-edit.sh"]
+            .iter()
+            .all(|it| outcome.files[*it].contains("no steps yet"))
+    );
+    assert!(outcome.calls("stop_all").is_empty() && outcome.calls("delete_all").is_empty());
+    Outcome::with(&options, &[("edge", cluster(&objects[..1]))], &[]).assert_says(&[
+        "pipeline that applies it, remove HelmRelease flux-system/web",
+        "$ bash fleet/.after-edit.sh",
+    ]);
 }
 
 #[test]
@@ -212,22 +206,18 @@ fn a_set_that_stays_must_preserve_the_objects_before_there_are_steps() {
             objects.push(child);
         }
         let outcome = Outcome::of(&[("prod", objects)], &[("shop/a.yaml", CONFIG_MAP)]);
-        assert_eq!(outcome.commands().is_empty(), !has_steps, "{}", outcome.report);
+        assert_eq!(outcome.calls("stop_all").is_empty(), !has_steps, "{}", outcome.report);
         assert_eq!(outcome.report.contains("preserveResourcesOnDeletion"), !has_steps);
     }
 }
 
 #[test]
-fn nothing_is_stopped_before_the_names_are_free_and_the_applications_are_as_they_were_read() {
+fn the_applications_must_be_as_they_were_read() {
     let mut web = helm_release("web", json!({}));
     (web["metadata"]["uid"], web["metadata"]["generation"]) = (json!("u"), json!(7));
     web["status"] = json!({ "lastAttemptedRevision": "1.2.3" });
-    Outcome::of(&[("prod", cluster(&[web, helm_release("db", json!({}))]))], &[]).assert_says(&[
-        "kubectl get releases.solar.opendefense.cloud db web -n fleet --ignore-not-found",
-        "kubectl get helmreleases.helm.toolkit.fluxcd.io db web ",
-        "= '<none> <none> <none> u 7 1.2.3' ||",
-        "kubectl patch",
-    ]);
+    Outcome::of(&[("prod", cluster(&[web, helm_release("db", json!({}))]))], &[])
+        .assert_calls("check_unchanged", &["db '<none> <none> <none> <none>' web '<none> u 7 1.2.3'\n"]);
 }
 
 #[test]
@@ -268,21 +258,21 @@ fn a_command_protects_the_namespaces_and_volumes_of_each_parent_that_stays() {
     tracked["metadata"]["annotations"]["argocd.argoproj.io/tracking-id"] =
         json!("root:argoproj.io/Application:a/shop");
     for (mut parent, child, expected) in [
-        (listing, labelled("a"), "annotate persistentvolumeclaims data -n flux-system --context prod "),
+        (listing, labelled("a"), "prune=disabled -n flux-system persistentvolumeclaims data\n"),
         (
             helm_release("root", json!({})),
             labelled("helm.toolkit.fluxcd.io/name"),
-            "annotate namespaces,persistentvolumes,persistentvolumeclaims,customresourcedefinitions -A -l 'helm.toolkit.fluxcd.io/name=root,",
+            "keep 'namespaces,persistentvolumes,persistentvolumeclaims,customresourcedefinitions' -A -l 'helm.toolkit.fluxcd.io/name=root,",
         ),
         (
             application("root", json!({ "path": "root" }), json!({})),
             tracked,
-            "xargs -rL1 kubectl annotate --context prod ",
+            "Delete=false' prod flux-system root '\"Namespace\"",
         ),
     ] {
         parent["spec"]["unknown"] = json!(true);
         Outcome::of(&[("prod", cluster(&[parent, child]))], &[ROOT, ("shop/a.yaml", CONFIG_MAP)])
-            .assert_says(&["Stop the parents", expected, "Stop the applications"]);
+            .assert_calls("stop_all", &[" merge ", expected, " merge "]);
     }
 }
 
@@ -300,19 +290,23 @@ fn no_delete_hook_of_a_moved_application_can_run() {
             child["metadata"]["finalizers"] = json!(["pre-delete-finalizer.argocd.argoproj.io"]);
             objects.push(child);
         }
-        Outcome::of(&[("prod", objects)], &[("shop/a.yaml", CONFIG_MAP)]).assert_says(&[expected]);
+        let outcome = Outcome::of(&[("prod", objects)], &[("shop/a.yaml", CONFIG_MAP)]);
+        assert!(
+            (outcome.calls("stop_all").concat() + &outcome.report).contains(expected),
+            "{}",
+            outcome.report
+        );
     }
 }
 
 #[test]
-fn a_later_run_replaces_neither_a_registry_nor_the_binding_of_other_targets() {
+fn a_later_run_does_not_replace_the_binding_of_other_targets() {
     let source =
         json!({ "repoURL": "registry.example.com/charts", "chart": "shop", "targetRevision": "1.0.0" });
     let clusters = ["test", "prod"].map(|it| (it, vec![application("shop", source.clone(), json!({}))]));
     let [first, later] = [&clusters[..], &clusters[..1]].map(|it| Outcome::of(it, &[]));
     let binding = |it: &Outcome| it.documents("registries.yaml")[1]["metadata"]["name"].take();
     assert_ne!(binding(&first), binding(&later));
-    later.assert_says(&["kubectl get -f fleet/registries.yaml --ignore-not-found", "Label the Targets"]);
 }
 
 #[test]

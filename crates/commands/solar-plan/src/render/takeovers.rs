@@ -9,7 +9,6 @@ use solar_core::charts::values;
 use solar_review::Side;
 use solar_review::helm::Helm;
 use solar_review::takeover::{self, Outcome, Takeover};
-use solar_terminal::progress::Progress;
 use tokio_util::sync::CancellationToken;
 
 use super::{Access, Built, charts};
@@ -28,24 +27,23 @@ pub fn side(spec: &ReleaseSpec, (key, value): (&str, &str)) -> Side {
 
 /// Compares both sides of `all`. `built` has the charts of folders, and `plain` the hosts that the clusters reach without TLS.
 ///
-/// It blocks, and must not be called from an async task.
+/// `progress` gets the number of finished comparisons. It blocks, and must not be called from an async task.
 pub fn compare<'a>(
     all: &[Takeover],
     built: impl IntoIterator<Item = &'a Object>,
     plain: BTreeSet<String>,
     rendering: &Rendering<'_>,
+    progress: &dyn Fn(usize),
     cancel: &CancellationToken,
 ) -> Result<Vec<Outcome>, String> {
     let registries = (rendering.open_registries)()?;
     let access = Access { built: &Built::of(built), trusted: plain, plain: BTreeSet::new() };
     let helm =
         Helm { kube_version: rendering.kube_version, timeout: rendering.timeout, timeout_flag: "--timeout" };
-    let line = Progress::counting("Rendering", all.len());
     let compared = registries.runtime.block_on(cancel.run_until_cancelled(async {
         let addresses = all.iter().map(|it| &it.new.setup.chart).collect();
         let charts = charts::fetch(&registries, &access, rendering.plain_http, addresses).await;
-        takeover::compare(all, &charts, &helm, &|done| line.count(done)).await
+        takeover::compare(all, &charts, &helm, progress).await
     }));
-    line.finish();
     compared.ok_or_else(|| "interrupted".to_owned())
 }

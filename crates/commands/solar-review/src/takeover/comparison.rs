@@ -24,22 +24,12 @@ fn name(key: &Key) -> String {
     title(&key.kind, &key.namespace, &key.name).trim().to_owned()
 }
 
-/// Returns the first of `sentences`, and how many more there are.
-pub(super) fn first_of(sentences: impl IntoIterator<Item = String>) -> Option<String> {
-    let mut sentences = sentences.into_iter();
-    let first = sentences.next()?;
-    Some(match sentences.count() {
-        0 => first,
-        more => format!("{first} (and {more} more)"),
-    })
-}
-
 pub(super) fn hooks(objects: &Objects) -> Hooks {
     let mut hooks = Hooks::default();
     for (key, object) in objects {
         let annotations = &object.value["metadata"]["annotations"];
         match annotations["helm.sh/hook"].as_str() {
-            Some(events) => hooks.has_any_of_helm |= events.split(',').any(|it| !it.contains("test")),
+            Some(events) => hooks.events.extend(events.split(',').map(|it| it.trim().to_owned())),
             None => hooks.of_argo.extend(annotations.get("argocd.argoproj.io/hook").map(|_| name(key))),
         }
     }
@@ -169,6 +159,10 @@ fn first_difference<'a>(
     (!is_alike).then(|| (path.to_owned(), old, new))
 }
 
+fn filled(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().filter(|it| !it.is_empty())
+}
+
 /// Any text or number of a workload may be a password. So only fields that never have one are shown with their values.
 fn describe(key: &Key, path: &str, old: &Value, new: &Value) -> String {
     let is_public = path.contains("metadata.labels.")
@@ -184,6 +178,11 @@ fn describe(key: &Key, path: &str, old: &Value, new: &Value) -> String {
         (_, Value::Null, _) => format!("{path} is missing"),
         (.., Some((old, new))) => format!("{path} changes from {old} to {new}"),
         (Value::Number(_) | Value::Bool(_), Value::String(_), _) => format!("{path} becomes text"),
+        (Value::String(old), Value::String(new), _)
+            if filled(old).eq(filled(new)) && old.lines().count() < new.lines().count() =>
+        {
+            format!("{path} gains empty lines, as folded text (`>`) does in Flux. Write it with `|`")
+        }
         _ => format!("{path} changes"),
     }
 }

@@ -88,7 +88,7 @@ pub enum Finding {
         /// The Secrets with data that each rendering makes anew.
         random_secrets: BTreeSet<String>,
     },
-    /// They differ in this way.
+    /// This is their first difference.
     Differs(String),
     /// The new side would fail for this reason.
     Invalid(String),
@@ -101,8 +101,8 @@ pub enum Finding {
 pub struct Hooks {
     /// The objects that only Argo CD takes for hooks.
     pub of_argo: BTreeSet<String>,
-    /// Whether Helm takes any object for a hook other than a test.
-    pub has_any_of_helm: bool,
+    /// The events of the hooks of Helm, such as `pre-install`.
+    pub events: BTreeSet<String>,
 }
 
 /// All that a comparison shows.
@@ -199,7 +199,7 @@ impl Sides<'_> {
         };
         // Helm in Flux has accepted the faults of a Helm release that runs. Another way of applying proves nothing.
         let known = if self.is_upgraded() { &old.faults[..] } else { &[] };
-        if let Some(why) = comparison::first_of(faults::judge(known, &new.faults, &circumstances).errors) {
+        if let Some(why) = faults::judge(known, &new.faults, &circumstances).errors.pop_first() {
             return Ok(Finding::Invalid(why));
         }
         let (old, new) = (Comparable::old(old.objects, takeover), Comparable::new(new.objects));
@@ -214,7 +214,7 @@ impl Sides<'_> {
             }
             (_, found) => found,
         };
-        Ok(match comparison::first_of(differences).or_else(|| comparison::first_of(old.refusals(&new))) {
+        Ok(match differences.into_iter().chain(old.refusals(&new)).next() {
             Some(difference) => Finding::Differs(difference),
             None => Finding::Alike { restarts: old.restarts(&new), random_secrets: new.random_secrets() },
         })
