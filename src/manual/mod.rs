@@ -137,12 +137,14 @@ fn name_of(spelled: &str) -> String {
 /// Returns the Markdown of `PAGE` or `PAGE#SECTION`, without comments. The addresses of earlier manuals work, too.
 ///
 /// # Errors
-/// Names the pages or sections that exist.
+/// Suggests three addresses for an unknown page, and names the sections of a known one.
 pub fn read(address: &str) -> Result<String, String> {
     let (name, anchor) = split(address);
     let Some(page) = Page::find(name) else {
-        let names: Vec<_> = PAGES.iter().map(|page| page.name).collect();
-        return Err(format!("the manual has no page {name:?}. Its pages are: {}", names.join(", ")));
+        return Err(format!(
+            "the manual has no page {name:?}. Try {}",
+            search::nearest(PAGES, name).join(", ")
+        ));
     };
     let place = moves::resolve(&name_of(name), &anchor.to_lowercase()).ok_or_else(|| {
         let anchors = page.anchors().join(", ");
@@ -155,7 +157,7 @@ pub fn read(address: &str) -> Result<String, String> {
 /// Like [`read`], but also finds the section about a word. The last lines name that section, and others that match as well.
 ///
 /// # Errors
-/// Names the pages or sections that exist.
+/// Suggests three addresses for an unknown page, and names the sections of a known one.
 pub fn look_up(wanted: &str) -> Result<String, String> {
     if ["readme", "index"].contains(&&*name_of(wanted)) {
         return Ok(contents());

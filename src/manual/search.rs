@@ -2,7 +2,10 @@
 
 use pulldown_cmark::{Event, Tag, TagEnd};
 
-use super::{FIELDS_MARKER, Page, split};
+use super::{FIELDS_MARKER, Page, join, split};
+
+/// How many addresses [`nearest`] suggests.
+const SUGGESTIONS: usize = 3;
 
 /// How a page has a word. The best match comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,6 +37,23 @@ pub(super) fn best<'a>(pages: &'a [Page], word: &str) -> Vec<(&'a Page, String)>
     found.retain(|(how, ..)| Some(*how) == best);
     found.dedup_by_key(|(_, page, anchor)| (page.name, anchor.clone()));
     found.into_iter().map(|(_, page, anchor)| (page, anchor)).collect()
+}
+
+/// Returns the addresses of the pages and sections whose names are most like `word`, the best first.
+pub(super) fn nearest(pages: &[Page], word: &str) -> Vec<String> {
+    let wanted = key(word);
+    let likeness = |text: &str| strsim::normalized_damerau_levenshtein(&wanted, &key(text));
+    let mut all = Vec::new();
+    for page in pages {
+        all.push((likeness(page.name), page.name.to_owned()));
+        for heading in page.headings().iter().skip(1) {
+            // One word of a heading says less than a whole name.
+            let words = heading.title.split(' ').map(|word| 0.9 * likeness(word));
+            all.push((words.fold(likeness(&heading.title), f64::max), join(page.name, &heading.anchor())));
+        }
+    }
+    all.sort_by(|a, b| b.0.total_cmp(&a.0));
+    all.into_iter().take(SUGGESTIONS).map(|(_, address)| address).collect()
 }
 
 /// Returns what is compared of a text. Case, punctuation and a final `s` do not count.
@@ -102,6 +122,23 @@ fn names(code: &str, wanted: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_unknown_word_gets_the_three_nearest_addresses() {
+        let texts = [
+            ("week", "# Week\n## Hotfix\n## End a freeze\n"),
+            ("target", "# Target\n## Add a Target\n## Limits\n"),
+        ];
+        let pages = texts.map(|(name, text)| Page { name, path: "", text, group: "" });
+        for (word, expected) in [
+            ("tragets", "target target#add-a-target"),
+            ("hot-fixes", "week#hotfix"),
+            ("freez", "week#end-a-freeze"),
+        ] {
+            let found = nearest(&pages, word);
+            assert!(found.len() == 3 && found.join(" ").starts_with(expected), "{word}: {found:?}");
+        }
+    }
 
     #[test]
     fn a_word_finds_the_sections_that_match_it_best() {

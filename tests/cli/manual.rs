@@ -117,7 +117,7 @@ fn docs_prints_the_pages_a_page_or_a_section() {
     assert!(!page.contains("<!--"), "{page}");
     let section = text(&run(&["docs", "troubleshoot#targets-fail"]).stdout);
     assert!(section.starts_with("## Targets fail\n") && !section.contains("\n## "), "{section}");
-    for (address, named) in [("tragets", "target, release"), ("troubleshoot#targetsfail", "targets-fail")] {
+    for (address, named) in [("tragets", "Try target, "), ("troubleshoot#targetsfail", "targets-fail")] {
         let refused = run(&["docs", address]);
         assert_eq!(refused.status.code(), Some(1));
         assert!(text(&refused.stderr).contains(named), "{refused:?}");

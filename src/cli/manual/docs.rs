@@ -23,7 +23,7 @@ fn names() -> Vec<CompletionCandidate> {
 /// Prints a page, a section or the list of pages.
 ///
 /// # Errors
-/// Names the pages or sections that exist.
+/// Suggests addresses that exist.
 pub fn run(args: &DocsArgs) -> Result<(), String> {
     match &args.page {
         Some(page) => say(&manual::look_up(page)?),

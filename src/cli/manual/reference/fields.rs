@@ -36,7 +36,8 @@ pub fn fill(page: &str) -> Option<String> {
     let (_, after) = rest.split_once(END)?;
     let after = fill(after).unwrap_or_else(|| after.to_owned());
     let is_own = OWN_KINDS.contains(&kind);
-    let (names, tables) = (names(&crd(kind)["names"], is_own), tables(schema(kind), is_own));
+    let has_status = schema(kind)["properties"]["status"].is_object();
+    let (names, tables) = (names(&crd(kind)["names"], is_own, has_status), tables(schema(kind), is_own));
     Some(format!("{before}{START}{kind} -->\n\n{names}\n\n{tables}\n{END}{after}"))
 }
 
@@ -67,7 +68,7 @@ fn shared() -> [(&'static str, &'static Value); SHARED.len()] {
 }
 
 /// Says how to name a kind for kubectl.
-fn names(names: &Value, is_own: bool) -> String {
+fn names(names: &Value, is_own: bool, has_status: bool) -> String {
     let plural = names["plural"].as_str().unwrap_or_default();
     let mut text = format!("Resource: `{plural}`.");
     for (label, key) in [("Short name", "shortNames"), ("Category", "categories")] {
@@ -76,10 +77,11 @@ fn names(names: &Value, is_own: bool) -> String {
             let _ = write!(text, " {label}: `{name}`.");
         }
     }
-    if is_own {
+    let (parts, part) = if is_own { ("`spec` and `status`", "spec") } else { ("`status`", "status") };
+    if is_own || has_status {
         let _ = write!(
             text,
-            "\nThe table only has the top level. `kubectl explain {plural}.spec.FIELD` describes the fields below it."
+            "\nThe table only has the top level of {parts}. `kubectl explain {plural}.{part}.FIELD` describes the fields below it."
         );
     }
     text
@@ -146,8 +148,11 @@ impl<'a> Table<'a> {
             let _ =
                 writeln!(self.rows, "| `{path}` | {} | {} |", traits.join(", "), line(&field["description"]));
             self.add_rules(&path, field);
-            // kinds-and-conditions.md describes what all conditions share.
-            if inner["properties"].is_object() && known.is_none() && !self.is_flat && name != "conditions" {
+            if inner["properties"].is_object()
+                && known.is_none()
+                && !self.is_flat
+                && !path.starts_with("status.")
+            {
                 self.add_fields(&format!("{inner_path}."), inner);
                 self.known.push((inner, format!("like `{inner_path}`")));
             }
