@@ -100,7 +100,9 @@ fn the_version_of_a_chart_restarts_pods_or_is_refused_only_where_the_objects_hav
         ("plus", deployment("chart: v{{ .Chart.Version }}", "web")),
         ("selector", in_selector),
     ];
-    cases.iter().for_each(|(name, template)| chart(&repository, name, template));
+    for (name, template) in &cases {
+        chart(&repository, name, template);
+    }
     let report = convert(&repository, &cases.map(|(name, _)| helm_release(name, json!({}))));
     let restarts = "restart once: label (Deployment web), random (Deployment web), revision (Deployment web)";
     assert_says(&report, &[restarts, "4 converted, 2 set aside"]);

@@ -283,7 +283,7 @@ fn two_clusters_move_in_by_the_two_scripts_and_lose_no_object() {
         let convert = format!("solar-controller convert --context edge-1 --context edge-2 {flags}");
         let report = team.run(&convert);
         eprintln!("{report}");
-        assert!(report.contains("restart once:\n      podinfo\n"));
+        assert!(report.contains("restart once:\n      podinfo (Deployment podinfo)\n"));
         assert!(
             report.contains("Applications: 4 converted, 0 set aside, 1 left out. Releases: 4. Targets: 2.")
         );

@@ -50,6 +50,12 @@ fn site() -> Option<Site> {
     let mut web = application("web");
     web["metadata"]["ownerReferences"] = json!([{ "apiVersion": "argoproj.io/v1alpha1", "kind": "ApplicationSet", "name": "all", "uid": uid }]);
     site.create(&web);
+    // The garbage collector only orphans the Applications that it has seen. It has seen them once it deletes this one.
+    web["metadata"]["name"] = "stray".into();
+    web["metadata"]["finalizers"] = json!([]);
+    web["metadata"]["ownerReferences"][0]["uid"] = "00000000-0000-0000-0000-000000000000".into();
+    site.create(&web);
+    site.succeed("kubectl wait applications/stray --for=delete --timeout=3m");
     let (code, report) = site.convert();
     assert!(code == Some(0) && report.contains("$ bash fleet/.before-edit.sh\n"), "{report}");
     Some(site)
@@ -106,7 +112,7 @@ fn nothing_is_written_unless_all_checks_pass_and_each_script_goes_on_after_an_in
     site.succeed("touch broken");
     site.assert_refuses(before, "Checking that the Releases build");
     site.succeed("rm broken && kubectl create -f fleet/releases && kubectl label -f fleet/releases solar.opendefense.cloud/set=fleet");
-    site.assert_refuses(before, "Release/web\nThese Releases exist already");
+    site.assert_refuses(before, "Release/all\nThese Releases exist already");
     site.succeed("kubectl delete -f fleet/releases");
 
     site.stumble_through(before);
