@@ -146,7 +146,10 @@ fn a_change_during_an_interruption_stops_the_script_and_undo_starts_all_again() 
     assert!(site.succeed("kubectl get applications web -o yaml").contains("skip-reconcile"));
     assert_eq!(site.script(".before-edit.sh --undo", 0).0, None);
     assert_eq!(site.old_objects(), old);
-    assert_eq!(site.convert().0, Some(0));
+    // No controller runs here that would adopt the Application again, so its Release gets another name.
+    site.succeed("rm -r fleet/releases");
+    let (code, said) = site.convert();
+    assert_eq!(code, Some(0), "{said}");
 }
 
 #[test]
