@@ -71,6 +71,7 @@ impl Trouble {
             let is_restart = before.wanted == 0 && self.outage.is_some_and(|it| it.is_recent(now));
             self.scale_up = (!is_restart).then_some(ScaleUp { from: before.wanted, at: now });
         }
+        // The new Pods of a scale-up need time to start, so the earlier number is the measure.
         let is_excused = self.scale_up.is_some_and(|it| pods.are_half_of(it.from));
         self.outage = match self.outage {
             last if pods.are_healthy() || is_excused => {

@@ -106,6 +106,7 @@ pub(crate) fn judge(case: &Case<'_>) -> CaseResult {
             case.unless_edited(HealthFinding { kind: Kind::Failing, since: case.installed, message });
         return CaseResult { finding: Some(finding), ..CaseResult::default() };
     }
+    // No Pod is missing. The controller keeps the trouble that a workload had before it was scaled to zero.
     if case.object.pods.wanted == 0 {
         return CaseResult::default();
     }
@@ -301,6 +302,7 @@ impl Judge<'_> {
         // A Pod that has just become ready only counts as available after `minReadySeconds`.
         let fresh = case.pods.iter().find(|(_, pod)| pod.since >= Some(since));
         let (kind, cause) = match (missing.max_by_key(is_telling), fresh) {
+            // A revision whose Pods have all been available has shown that it can run.
             (Some((name, pod)), _) if self.was_available || pod.place == Place::Lost => {
                 (Kind::Degraded, absence(name, pod))
             }

@@ -105,6 +105,7 @@ impl Examination<'_> {
                 |name: &str| counts.contains_key(name) || checked.has_rules(name) && unjudged.is_none();
             let is_empty = !inners.iter().any(|it| has_judged(&it.common.name));
             let reason = is_empty.then(|| Health::NOTHING_CHECKED.to_owned());
+            // The length of an unreported outage is unknown, so `since` makes a running soak begin again.
             let running =
                 inners.iter().filter_map(|it| self.workloads.found_running.as_ref()?.get(&*it.common.name));
             let since =
@@ -220,6 +221,7 @@ impl Examination<'_> {
         let missing: Vec<_> = match &inner.inventory {
             Some(inventory) => inventory.iter().filter(|id| !objects.contains_key(id)).collect(),
             None => {
+                // Nothing says which objects should exist, so only a deletion that the reporter has seen counts.
                 deleted.iter().filter(|(_, (of, _))| **of == inner.common.name).map(|(id, _)| id).collect()
             }
         };
