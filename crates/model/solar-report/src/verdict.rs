@@ -25,8 +25,11 @@ pub(crate) enum Kind {
     Degraded,
     /// A Pod has trouble that it may get over.
     Struggling,
+    /// Nothing has tested the revision, so its rollout waits for a person.
     NotUpdated,
+    /// The workload or too many of its Pods are gone. No outside cause explains that, so it counts as a failure.
     Unavailable,
+    /// The revision is at fault, and would fail on other clusters in the same way. Old Pods that still serve are no excuse.
     Failing,
 }
 

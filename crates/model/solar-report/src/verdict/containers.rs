@@ -72,6 +72,7 @@ impl Judge<'_> {
     /// Returns the trouble of a container, its start, and the predicate of a sentence about it.
     fn container(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
         let (restarts, cause) = (self.case.counted(&container.restarts), container.cause());
+        // A container that crashes every few minutes is ready most of the time, so its restarts come first.
         if let Some(first) = self.loop_start(restarts) {
             return Some((Kind::Failing, Some(first), format!("crashes again and again ({cause})")));
         }
@@ -121,6 +122,7 @@ impl Judge<'_> {
                 format!("is not ready after {:#}{detail}{doubt}", case.timeout),
             ))
         } else if has_crashed {
+            // A crash before the first readiness is normal, for example while a database comes up.
             Some((Kind::Struggling, Some(since), format!("has crashed{detail}")))
         } else if container.was_ready && container.activity == Activity::Unready {
             let kind = if case.outage.is_some() { Kind::Failing } else { Kind::Struggling };
@@ -152,6 +154,7 @@ impl Judge<'_> {
 /// Returns since when a crashed container has been down. If it has crashed a short while before, that outage is added.
 fn down_since(container: &Container, restarts: &[Timestamp]) -> Option<Timestamp> {
     let (last, earlier) = restarts.split_last()?;
+    // Otherwise a crash loop with short outages would never last long enough to count as a failure.
     let before = earlier.last().filter(|before| *last < after(**before, CRASH_LOOP));
     let run = container.last_end.as_ref().and_then(|end| Some(end.finished?.duration_since(end.started?)));
     let outage = before.zip(run).map(|(before, run)| last.duration_since(*before) - run);
