@@ -52,6 +52,7 @@ pub(super) fn judge(
     };
     match Token::parse(&login.token).filter(|it| it.account == agent_account(target)) {
         None => Verdict::Unusable("it has no expiring token of this agent's account"),
+        // Going back to an earlier chart must not change the login.
         Some(token) if Some(token.validity.issued) <= last_login => Verdict::Old,
         Some(token) => Verdict::Try(Box::new(Candidate { address: login.address, token })),
     }
