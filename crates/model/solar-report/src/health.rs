@@ -172,6 +172,7 @@ impl Workloads {
 
     /// Notes the new state of the Pod `NAMESPACE/NAME`, or its deletion. Returns whether a report may change.
     pub fn set_pod(&mut self, key: &str, mut pod: Option<Pod>, now: Timestamp) -> bool {
+        // All Pods count, because the images that `export` misses often belong to Pods that an operator has created.
         let is_news_of_image = match pod.as_mut().and_then(|it| it.unpulled.take()) {
             Some(image) => self.unpulled.insert(key.to_owned(), image.clone()) != Some(image),
             None => self.unpulled.remove(key).is_some(),
@@ -182,6 +183,7 @@ impl Workloads {
     /// Returns the first images that Pods cannot pull.
     pub(crate) fn unpulled_images(&self) -> Vec<String> {
         let images: BTreeSet<_> = self.unpulled.values().filter(|_| self.pods.is_some()).collect();
+        // The limit keeps the report small. Further images appear once the first ones have arrived.
         images.into_iter().take(solar_api::TargetReportSpec::MAX_IMAGES).map(ToString::to_string).collect()
     }
 
