@@ -345,6 +345,7 @@ impl Snapshot {
         if has_all_kinds && self.namespace.is_none() && self.scope.is_none() {
             targets::deliveries(&self.cache, target, now)
         } else {
+            // The controller's decisions depend on objects that this view lacks, so repeating them could give other results.
             targets::partial_deliveries(&self.cache, target, now)
         }
     }
