@@ -351,6 +351,7 @@ impl<'r, 'o> Renderer<'r, 'o> {
         let selected = (!function.selects_all()).then_some(input.len());
         (self.options.observer)(Event::Started { image: &result.image, package: place.package, selected });
         let program = match (built_in(&result.image), self.options.runner) {
+            // A package must not run programs on the machine that renders it, so there is nothing like kpt's `--allow-exec`.
             _ if !function.exec.is_empty() => {
                 return Err(self.refuse(place, "programs (`exec`) are not run, only images".into()));
             }
