@@ -38,6 +38,7 @@ pub fn as_requested(
         }
     }
     allow_corrected_version(cache, release, &mut state);
+    // The stable revision of a backup may be older than what runs, and an undo to it would be a downgrade.
     // As after a takeover, an undo then leaves the Targets as they are.
     if state.phase == RolloutPhase::Staged && roster.has_outdated(&state.stable) {
         (state.stable, state.unproven) = (String::new(), false);

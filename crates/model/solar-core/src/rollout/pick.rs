@@ -116,6 +116,7 @@ impl CachedRollout {
     ) -> Option<&'a str> {
         let has = has.map(|revision| revision::id_in(&revision.name));
         let Some(state) = &self.state else { return has };
+        // The stage alone is not enough, or a new label could get a Target ahead of the rollout.
         let is_handed = handed.is_some_and(|it| it.allows(&state.revision, &target.meta))
             && withdrawal(state, &state.revision).is_none()
             && !self.request.as_ref().is_some_and(|it| it.is_about_to_withdraw(state));

@@ -74,6 +74,7 @@ impl<'a> Run<'a> {
             what.extend(self.last_crash(at).map(|(name, it)| format!(". On {name}, {}", it.describe())));
             return self.waits(RolloutReason::Soaking, &what);
         }
+        // An earlier report says nothing about the last minutes of the soak, so the agents are asked for a new one.
         Ok((stage.gate == Gate::Installed)
             .then(|| self.state.report_request_time.get_or_insert(Time(self.now)).0))
     }

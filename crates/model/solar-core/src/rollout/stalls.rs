@@ -91,6 +91,7 @@ impl<'a> Run<'a> {
         if stalled > 0 && was_watched && self.state.phase == RolloutPhase::Staged {
             self.state.stalled_seconds = Some(total);
         }
+        // These stall without the clock of `undoAfter`: a broken cluster must not withdraw a good revision.
         for (at, tally) in tallies.iter().enumerate().filter(|(_, tally)| !tally.stopped.is_empty()) {
             let all: Vec<_> = tally.stopped.iter().copied().chain(&tally.failed).collect();
             if let Some(excess) = self.beyond_budget(at, tally, &all, true) {
@@ -162,6 +163,7 @@ impl<'a> Run<'a> {
         let size = members.len() + excused.len();
         // `(others)` has no approval and no soak, and a new Target passes through it until it gets its labels.
         let may_be_lost = stage.name == OTHERS && self.members.iter().any(|it| !it.all.is_empty());
+        // Nothing has tested the revision in a stage that has lost its Targets, so it is not skipped as empty.
         let is_lost = members.is_empty() && !lost.is_empty() && !may_be_lost;
         let why = if is_lost {
             format!(

@@ -66,6 +66,7 @@ impl<'a> Run<'a> {
     /// Adds the Targets that fail now. A failure only ends when its Target passes the gate of the stage where it failed.
     pub(super) fn update_failures(&mut self) {
         let (stages, mut failures) = (self.stages, std::mem::take(&mut self.failures.stages));
+        // Deleting, relabelling or suspending a Target does not make the revision any better, so its failure stays.
         failures.retain(|name, stage| match self.find(name) {
             Some(Position::Done(report)) => {
                 report.is_none() && stages.list[stages.named(stage)].gate == Gate::Installed

@@ -322,7 +322,7 @@ impl Roster {
         let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
         let Some(target) = cache.targets.get(&name) else { return self.place(&name, None) };
         if bindings(cache, release, &name).next().is_none() {
-            // It counts for its stage until the delay of the removal is over.
+            // It counts for its stage until the delay of the removal is over, because the binding may come back.
             let has_it = || {
                 rollout::installed(cache, release, &name).is_some_and(|it| !it.presence().has_begun_removal())
             };

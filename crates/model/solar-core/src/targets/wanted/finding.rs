@@ -62,6 +62,7 @@ pub(super) fn of(
     match decide(workload, is_undecided, state.stable.is_empty() && state.phase == RolloutPhase::Staged) {
         Finding::Differs => Default::default(),
         finding => {
+            // `apply` creates the Targets one by one, and the next one may run something else. So the rollout waits that long.
             let joined = binding.created.max(view.target.created);
             (finding, joined.saturating_add_unsigned(view.options.removal_delay.as_secs()))
         }
