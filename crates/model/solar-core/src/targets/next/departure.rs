@@ -243,6 +243,7 @@ impl<'a> Departure<'a> {
             return Some(needed_by(dependent));
         }
         let winner = self.winner?;
+        // If it left for a winner that is held, the cluster would run neither of them.
         let is_delivered = bound.iter().any(|it| it.release == winner && !it.is_held());
         (!is_delivered).then(|| (Cause::Needed, held_winner(winner)))
     }
