@@ -44,6 +44,7 @@ pub async fn versions(
         }
         Err(error) => error,
     };
+    // A refusal is no error, because many registries also refuse to list a repository that does not exist yet.
     if !refused.is_unauthorized() {
         return Err(refused);
     }

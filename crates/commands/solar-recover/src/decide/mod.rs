@@ -155,6 +155,7 @@ fn annotation(facts: &Facts<'_>, done: &Done) -> Option<Step> {
         Report::Current(_) | Report::Old(_) | Report::Missing | Report::Doubtful => None,
     };
     let (later, is_replaced) = (lost.max(ahead), facts.chart == Chart::Replaced);
+    // A snapshot has the same objects as its original. Only a new writer lets the original tell that it is replaced.
     let renews = done.writer.is_none() && (is_replaced || later > Some(facts.renewed_after));
     let is_unheard = match facts.report {
         Report::Missing | Report::Old(_) => true,
@@ -162,6 +163,7 @@ fn annotation(facts: &Facts<'_>, done: &Done) -> Option<Step> {
         Report::Current(version) => renews && (is_replaced || Some(version) < lost),
         Report::Doubtful => false,
     };
+    // A silent agent may be locked out. Each run sends a new login, because an agent only takes one that is newer than its own.
     let login_for = facts
         .key
         .filter(|key| is_unheard && facts.route != Route::Suspended && done.key.as_deref() != Some(key));
@@ -198,6 +200,7 @@ fn with_report(facts: &Facts<'_>, done: &Done, reported: i64, keep: usize) -> Ne
     if facts.chart != Chart::Pushed {
         return Next::Stay(Standing::Reports);
     }
+    // A cluster only installs the highest version, so it would ignore the Target's next charts.
     // Only now has the controller looked for the cluster's chart. An earlier raise would hide that chart, and with it the holds.
     if reported > facts.assigned && done.raised_to.is_none() {
         return Next::Take(Step::Raise(reported));
@@ -206,6 +209,7 @@ fn with_report(facts: &Facts<'_>, done: &Done, reported: i64, keep: usize) -> Ne
     if facts.route == Route::Pulled && before > 0 && reported <= before {
         return Next::Stay(Standing::AwaitsReport);
     }
+    // The controller never deletes a tag without an artifact. Once the Target is deleted, the cluster would try to go back to it.
     let earlier = facts.known.union(&facts.orphans).copied().filter(|it| *it < facts.pushed);
     let mut gone: Vec<_> = earlier.collect();
     gone.truncate(gone.len().saturating_sub(keep));
