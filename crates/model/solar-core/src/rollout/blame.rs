@@ -29,6 +29,7 @@ struct Other {
 }
 
 fn blame(others: &[Other]) -> Blame {
+    // A version that the revision has not introduced stays allowed, so that reverting a value never changes the version.
     Blame {
         version: !others.iter().any(|it| it.has_its_version && (it.is_earlier || it.is_proven)),
         settings: !others.iter().any(|it| it.has_its_settings && it.is_proven),

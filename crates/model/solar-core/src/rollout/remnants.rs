@@ -22,6 +22,7 @@ fn stored<'a>(cache: &'a Cache, release: &ObjectName, id: &str) -> Option<&'a Ca
 pub(crate) fn withdraw_charts(cache: &Cache, release: &ObjectName, state: &mut RolloutStatus) {
     let chart = |id: &str| stored(cache, release, id).map(chart_of);
     for undone in state.withdrawn.iter_mut().filter(|it| it.cause.as_deref() == Some(BY_COMMAND)) {
+        // Only this very chart waits for `rollout resume`. Any other chart may be the fix.
         let Some(kept) = chart(undone.to.as_ref().unwrap_or(&state.stable)) else { continue };
         undone.chart =
             chart(&undone.revision).filter(|it| *it != kept && chart(&state.stable).as_ref() != Some(it));
