@@ -63,6 +63,7 @@ pub(super) async fn after_change(app: &App, artifact: &CachedRenderArtifact) -> 
         Err(_) => Comparison::Failed,
     };
     let key = [&*artifact.meta.name.namespace, &former.host, &today.host];
+    // The earlier hostname may have been switched off, and then no comparison can ever succeed.
     let is_closed = lock(&app.former_hosts).record(key, comparison, app.now());
     if is_closed && artifact.meta.terminating && has_chart(app, &today, artifact).await {
         let note = format!(

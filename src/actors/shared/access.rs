@@ -256,6 +256,7 @@ pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Optio
         let last = app.last_secrets.lock().unwrap_or_else(PoisonError::into_inner);
         last.left_access(&app.cache.read(), artifact)?
     };
+    // Revoking a grant must end the access of a namespace that stays.
     if left.is_revoked && !is_swept_away(app, artifact).await {
         return None;
     }
