@@ -91,6 +91,7 @@ pub(crate) fn trespass(view: &View<'_>, past: &Past, bound: &BoundRelease) -> Op
 /// On a new Target, the order in which the bindings appear must not decide that.
 fn earlier_claim(view: &View<'_>, bound: &BoundRelease) -> Option<(ObjectName, &'static str)> {
     let (cache, own) = (view.cache, &*bound.release);
+    // A Release that has lost the name on the existing Targets must not win it on a new one.
     let rank = |release: &CachedRelease| {
         let mut refusing = cache.targets.by(&IndexKey::holds(HoldReason::NotAccepted, &release.meta.name));
         (is_limited(view, release), refusing.any(|target| target.meta.name != *view.name()))
