@@ -107,7 +107,8 @@ pub(crate) fn check(object: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// Returns an error for each object with the name of an earlier one. `namespace` is that of objects that name none.
+/// Returns an error for each object with the name of an earlier one, which it would overwrite. `namespace` is that of objects
+/// that name none.
 pub(crate) fn duplicates<'a>(
     objects: impl Iterator<Item = (&'a str, &'a Value)>,
     namespace: &str,

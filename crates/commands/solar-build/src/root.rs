@@ -10,7 +10,7 @@ use crate::parallel::lock;
 use crate::reads::{Reads, Search};
 use crate::sources::is_manifest;
 
-/// The most files and folders in the folder of one chart.
+/// The most files and folders in the folder of one chart. A larger folder is probably the wrong one.
 const MAX_ENTRIES: usize = 20_000;
 
 pub(crate) struct Root {
@@ -121,6 +121,7 @@ impl Root {
             io::ErrorKind::NotFound => format!("{shown} does not exist"),
             _ => format!("{shown} cannot be read: {error}"),
         })?;
+        // A pull request could otherwise publish the pipeline's secrets in a chart.
         if !self.original(&real).starts_with(&self.path) {
             let how = if path.starts_with(&self.path) { "is a link that leads" } else { "lies" };
             return Err(format!(

@@ -4,6 +4,7 @@
 pub const MAX_POINTER: usize = 1024;
 
 /// Refuses a pointer of Git LFS and a locked file of git-crypt. The first [`MAX_POINTER`] bytes are enough.
+/// The clusters would otherwise get such a file in place of its content.
 pub fn check(bytes: &[u8]) -> Result<(), String> {
     let is_pointer = bytes.len() < MAX_POINTER
         && bytes.starts_with(b"version https://git-lfs.github.com/spec/")

@@ -42,6 +42,7 @@ pub(super) fn is_meant(document: &Value) -> bool {
         || ["/rollout/stages", "/rollout/paused", "/rollout/undoAfter", "/helm/keep", "/restartOnConfig"]
             .iter()
             .any(|it| document["spec"].pointer(it).is_some());
+    // Passing over such a file would silently take the defaults from its Releases.
     has_kind(document) || has_unknown_kind || is_bare && has_own_field
 }
 

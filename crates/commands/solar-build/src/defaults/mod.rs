@@ -214,6 +214,7 @@ impl<'a> Finder<'a> {
             return known.clone();
         }
         let (root, errors) = (self.root, &mut self.outcome.errors);
+        // A misnamed file is an error, because its Releases would silently lose their defaults.
         let others = misnamed_in(folder, is_in_checkout).into_iter().filter(|it| !root.is_ignored(it));
         errors.extend(others.map(|it| format!("{}: {}", root.show(&it), misnamed())));
         let found = load(root, folder).map_err(|why| errors.insert(why)).ok().flatten().map(Rc::new);
@@ -224,6 +225,7 @@ impl<'a> Finder<'a> {
 
 fn load(root: &Root, folder: &Path) -> Result<Option<Found>, String> {
     let path = folder.join(FILE);
+    // The file must be checked out, and git must not ignore it. Otherwise another checkout would give other Releases.
     root.check_whole(&path)?;
     let name = root.show(&path);
     let Some(defaults) = read(&path).map_err(|why| format!("{name}: {why}"))? else { return Ok(None) };

@@ -25,7 +25,7 @@ use crate::root::Entry;
 use crate::{annotations, git, ignore, kustomize, objects, release, sops, sources};
 
 pub(crate) const CHART_YAML: &str = "Chart.yaml";
-/// The most bytes in the folder of a chart, including what `.helmignore` leaves out.
+/// The most bytes in the folder of a chart, including what `.helmignore` leaves out. A larger folder is probably the wrong one.
 const MAX_FOLDER: u64 = 256 << 20;
 
 /// A packaged chart.
