@@ -109,6 +109,7 @@ impl Claims {
 
     /// Returns where an object lies on the cluster. `default` is the namespace of its workload.
     fn place(&self, [group, kind, namespace, name]: [&str; 4], default: &str) -> [String; 4] {
+        // No cluster can be asked, so any other kind is assumed to have a namespace.
         let is_global = is_without_namespace(group, kind)
             || self.global_kinds.iter().any(|it| it.0 == group && it.1 == kind);
         let namespace = match namespace {
