@@ -42,6 +42,7 @@ pub(super) fn decide(
     let mut refusals = Vec::new();
     if let Some(recorded) = guard.commit.as_deref().map(short) {
         let is_clean = origin.clean_commit().is_some();
+        // No commit would describe what runs.
         if !is_clean && !flags.allow_dirty {
             let why = origin.uncommitted.as_ref().map(|file| format!("{file} has uncommitted changes"));
             let why = why.as_deref().unwrap_or("these files are in no git checkout");
@@ -49,6 +50,8 @@ pub(super) fn decide(
                 "set {set} comes from commit {recorded}, but {why}: commit the files, or add --allow-dirty"
             ));
         }
+        // A stale branch would take changes back. After a reset, the job would succeed without effect, or apply a discarded
+        // commit. If the clone cannot tell, the recorded commit may be the later one.
         let why = match relation.filter(|_| !flags.allow_other_history) {
             None | Some(Relation::Contains) => None,
             Some(Relation::Ancestor) if is_clean => return GuardDecision::Superseded,

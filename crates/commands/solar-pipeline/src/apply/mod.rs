@@ -238,6 +238,7 @@ impl Job<'_> {
     }
 
     async fn read(&self, objects: Vec<Object>, record: &Record) -> Result<(Vec<Manifest>, Survey), Failure> {
+        // With `--prune`, a forgotten `-R` would delete the whole set.
         if objects.is_empty() && !self.flags.allow_empty {
             let or = if self.flags.prune {
                 ". To let --prune delete the whole set, add --allow-empty"
@@ -296,6 +297,7 @@ impl Job<'_> {
         let replaced = self.origin.replaced(&record.runs).await?;
         let number = history::add(&mut record, run, &files, replaced);
         record.places.extend(manifests.iter().map(|it| Place::of(&it.key)));
+        // Only a run with `--prune` moves the guard, so that one `apply` by hand never blocks the pipeline.
         if self.flags.prune {
             let guard = record.guard.get_or_insert_default();
             (guard.repository, guard.paths) = (repository.clone(), paths.clone());

@@ -79,6 +79,7 @@ impl<'a> Work<'a> {
         if errors.is_empty() && !job.flags.allow_mixed_state {
             errors.extend(super::interim::refusals(job.client, &work.edits()).await);
         }
+        // One mistake stops the whole run, because half a commit was never reviewed.
         if errors.is_empty() { Ok(work) } else { Err(errors) }
     }
 
@@ -213,6 +214,7 @@ impl<'a> Work<'a> {
                 self.report(item?);
             }
         }
+        // Pruning comes last, so that no object goes before its replacement exists.
         for group in self.leftovers.chunk_by(|a, b| rank(&a.key) == rank(&b.key)) {
             let prunes = group
                 .iter()

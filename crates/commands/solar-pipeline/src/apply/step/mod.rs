@@ -98,6 +98,7 @@ pub(super) fn decide(
 
     let old = Stamp::of(object);
     let owner = old.as_ref().filter(|it| !it.is_spared).map(|it| &it.set);
+    // Two pipelines would overwrite each other.
     if let Some(other) = owner.filter(|it| **it != new.set && !flags.take_over) {
         let (namespace, name) = other.split_once('/').unwrap_or_default();
         return Err(format!(
@@ -117,6 +118,8 @@ pub(super) fn decide(
     }
     let wanted = with_defaults(key, &applied);
     let Difference { mut changed, mut removed, mut added } = stored.compare(&wanted);
+    // An unchanged manifest leaves patches alone, because an unrelated commit must not take a hotfix back. A changed one
+    // overwrites them, because a patch must not block later commits. A field that only a patch has stays in both cases.
     if is_same {
         changed.retain(|path| stored.has_drifted(path, &wanted));
         if !flags.overwrite || changed.is_empty() && added.is_empty() {
@@ -186,6 +189,7 @@ fn keep_orders(
             orders::merge(&last, &new.orders, &orders::of(object))
         };
     // Only `paused: false` in git ends the pause of a command. The mark remembers it while git pauses, too.
+    // The end of a freeze says nothing about the reason for that pause.
     if orders::is_paused_by_command(object, &last) {
         merged.entry("paused").or_insert(true.into());
         if orders::is_paused(&new.orders) {

@@ -14,6 +14,7 @@ fn specs(releases: [&Value; 2]) -> Option<(ReleaseSpec, ReleaseSpec)> {
 }
 
 /// Fails if the stored Release `object` would lose its stages or `Safe`, because no file of defaults reaches its manifest `git`.
+/// An emptied, deleted or moved file, or `-f -`, would otherwise remove that protection unnoticed.
 pub(super) fn check_defaults(object: &Value, git: &Value) -> Result<(), String> {
     let [Some(file), None] =
         [object, git].map(|it| it["metadata"]["annotations"][defaults::ANNOTATION].as_str())
