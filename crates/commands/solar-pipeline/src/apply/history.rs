@@ -22,6 +22,7 @@ pub(super) fn last_change<'a>(record: &'a Record, key: &Key) -> Option<(&'a Run,
 ///
 /// An object that a stopped run or a run by hand has written is unchanged by now. The new run takes that change over, because nobody
 /// would follow it otherwise. The same goes for the last `replaced` runs, whose commits were amended, squashed or repeated.
+/// So trying again cannot turn a failure into a success.
 pub(super) fn add(record: &mut Record, mut run: Run, files: &BTreeMap<&Key, String>, replaced: usize) -> u64 {
     let own = std::mem::take(&mut run.changes);
     run.number = record.runs.last().map_or(1, |it| it.number + 1);

@@ -243,6 +243,7 @@ impl Site<'_> {
     fn has_work(&self) -> bool {
         *self.has_work.get_or_init(|| {
             let (cache, name) = (self.view.cache(), &self.target.meta.name);
+            // This repeats the controller's decision, so `wait` must have the same version as the controller.
             let plan = targets::decide(
                 cache,
                 self.target,
