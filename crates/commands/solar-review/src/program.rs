@@ -50,6 +50,7 @@ pub(crate) struct Workplace {
 }
 
 /// With these, a program finds neither a cluster nor the user's logins and plugins, although it has the user's home.
+/// So its result does not depend on them.
 const PRIVATE_PLACES: [&str; 5] =
     ["KUBECONFIG", "HELM_CONFIG_HOME", "HELM_CACHE_HOME", "HELM_DATA_HOME", "KUSTOMIZE_PLUGIN_HOME"];
 

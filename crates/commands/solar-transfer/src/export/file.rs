@@ -20,6 +20,7 @@ pub(super) async fn write(
 ) -> Result<u64, String> {
     let unwritable = |error: &dyn std::fmt::Display| format!("cannot write {}: {error}", path.display());
     let folder = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    // Only its owner can read a temporary file. The mode must stay, because the file contains the values of Releases.
     let partial = tempfile::Builder::new().prefix("export-").suffix(".partial").tempfile_in(folder);
     let partial = partial.map_err(|error| unwritable(&error))?;
     let file = partial.as_file();

@@ -34,7 +34,7 @@ pub(super) fn of_objects(objects: &[Value]) -> Mentions {
     let mut mentions = Mentions::new();
     for object in objects {
         let kind = object["kind"].as_str().unwrap_or_default();
-        // One may not be quoted, and the other only describes fields.
+        // Warnings print the words that are found, and must not reveal a Secret. A CRD only describes fields.
         if kind == "Secret" || kind == "CustomResourceDefinition" {
             continue;
         }

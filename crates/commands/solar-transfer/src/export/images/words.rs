@@ -54,6 +54,7 @@ pub(super) fn is_about_images(name: &str) -> bool {
 }
 
 /// Returns whether the value may be a login, which looks like an image with a tag.
+/// Warnings print the words that are found, and must not reveal credentials.
 pub(super) fn is_confidential(name: &str) -> bool {
     let lower = name.to_ascii_lowercase();
     !is_about_images(name)
