@@ -17,7 +17,8 @@ const MAX_NESTING: u8 = 3;
 /// How sure it is that the site needs an image. The order is that of certainty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Need {
-    /// Only a part of its name is known, so it is never read.
+    /// Only a part of its name is known, so it is never read. A guess such as `docker.io/library/driver` could be a
+    /// stranger's image.
     Incomplete,
     /// A text looks like its name.
     Candidate,
