@@ -203,6 +203,7 @@ fn check_settings(secret: &Value) -> Result<(), String> {
              it: remove that with `sops edit`, and change the passwords if the file was committed"
         ));
     }
+    // With a hook, a wrong key would pass the canary.
     if is_set(&secret["metadata"]["annotations"]["helm.sh/hook"]) {
         return Err("metadata.annotations has helm.sh/hook, but an encrypted Secret cannot be a hook: deliver it with a Release \
                     of its own, and name that in dependsOn"
