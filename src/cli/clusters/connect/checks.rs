@@ -174,6 +174,7 @@ pub(super) fn may_join(
 }
 
 /// Returns the name on the cluster for the pull Secret `name`, whose Docker configuration is `config`.
+/// The rendered charts refer to it by the `targetPullSecretName` of a Registry, so the copy must have that name.
 pub(super) fn name_on_cluster(name: &str, config: &Value, registries: &[Registry]) -> Result<String, String> {
     let host = |address: &str| split_repository(address).0;
     let logins = config["auths"].as_object().into_iter().flatten();

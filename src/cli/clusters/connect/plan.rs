@@ -231,6 +231,7 @@ impl Job<'_> {
 }
 
 /// Removes the OCIRepository from `objects` if the cluster's, which has `spec`, is pinned. Returns whether it is.
+/// A repair must not end a rollback that was made by pinning the cluster.
 fn keep_source(
     installed: &Installed,
     spec: &Value,

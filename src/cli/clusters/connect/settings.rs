@@ -124,6 +124,7 @@ impl Settings {
         let (kubeconfig, agent) = (installed.kubeconfig.as_deref().unwrap_or_default(), installed.agent());
         let pod = installed.pod.clone().unwrap_or_default();
         Self {
+            // The address also stays if it came from the user's kubeconfig, because the next kubeconfig may use a tunnel.
             address: installed.address().unwrap_or_else(|| defaults.address.clone()),
             duration: Token::of_kubeconfig(kubeconfig)
                 .map_or(defaults.duration, |it| it.validity.lifetime().unsigned_abs()),
@@ -188,6 +189,7 @@ impl Settings {
         let has_same_ca =
             own.certificate_authority_data.is_some() && !self.differs(defaults, Setting::ServerCa);
         let is_foreign = login == Login::Unknown && !has_same_ca;
+        // The old address must not get a token of this management cluster.
         if is_foreign && named.is_none() && present.server != own.server {
             let (old, new) = (self.shown(Setting::Server), defaults.shown(Setting::Server));
             return Err(format!(
