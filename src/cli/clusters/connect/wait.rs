@@ -137,7 +137,6 @@ impl Job<'_> {
                 }
                 Pull::Failed(why) if cannot_pull(why, has_chart) => return Err(failed(why)),
                 Pull::Failed(why) if why.contains("NAME_UNKNOWN") => note("There is no chart to pull yet."),
-                // Many registries also refuse a valid login for an unknown repository.
                 Pull::Failed(why) => note(&format!(
                     "There is no chart to pull yet, so the cluster's login is untested. `doctor` checks it once \
                      there is one. Flux says: {why}"
