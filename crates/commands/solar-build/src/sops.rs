@@ -30,6 +30,7 @@ pub(crate) fn is_encrypted(text: &str) -> bool {
 }
 
 /// Refuses an encrypted file in a place from which no chart delivers it. Flux itself also decrypts `envs`, patches and other kinds.
+/// Nothing would decrypt a file of a Helm chart, a values file, or a Secret for the management cluster.
 pub(crate) fn check_text(bytes: &[u8]) -> Result<(), String> {
     if is_encrypted(&String::from_utf8_lossy(bytes)) { Err(REFUSAL.to_owned()) } else { Ok(()) }
 }
