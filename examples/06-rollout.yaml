@@ -1,4 +1,4 @@
-# A canary and a fleet of four. `dev` does not apply this file by itself: docs/guides/rollouts.md shows what to do with it.
+# A canary and a fleet of four. `dev` does not apply this file by itself. Apply it, and then edit the values of `sales`.
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Release
 metadata:

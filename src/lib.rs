@@ -4,7 +4,7 @@
 //!
 //! This library is the inside of the program, public only for its tests and benchmarks. It may change in any release.
 //!
-//! `docs/start/design.md` lists the [`actors`] with their [`messages`]. Those of objects run on the engine [`object_actors`].
+//! `docs/background/design.md` lists the [`actors`] with their [`messages`]. Those of objects run on the engine [`object_actors`].
 //! Actors start their async tasks with [`object_actors::Spawner`], so each task ends with the actor that started it.
 
 pub mod actors;

@@ -1,4 +1,4 @@
-# Changes the pull password of all clusters while the old one still works. docs/clusters/everyday-tasks.md has the steps.
+# Changes the pull password of all clusters while the old one still works. docs/handbook/clusters.md has the steps.
 #
 # Delivers each password under a name of its own. Nothing uses a new Secret yet, so a wrong one does no harm.
 apiVersion: solar.opendefense.cloud/v1alpha1

@@ -1,5 +1,5 @@
 # Azure Container Registry, with a token that External Secrets renews. Replace the registry, the tenant and the client.
-# This recipe was not tried in a cloud. See docs/operate/registries.md.
+# See docs/reference/registries.md.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

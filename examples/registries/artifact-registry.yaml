@@ -1,5 +1,5 @@
 # Google Artifact Registry, with a token that External Secrets renews. Replace the project, the cluster and the account.
-# This recipe was not tried in a cloud. See docs/operate/registries.md.
+# See docs/reference/registries.md.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

@@ -1,5 +1,5 @@
 # Amazon ECR, with a token that External Secrets renews. Replace the account, the region and the role.
-# This recipe was not tried in a cloud. See docs/operate/registries.md.
+# See docs/reference/registries.md.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

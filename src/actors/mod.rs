@@ -1,6 +1,6 @@
 //! The actors: thin shells that pass observations to `solar-core` and carry out its decisions.
 //!
-//! Each module is an actor that `docs/start/design.md` lists, with its private parts below it. [`shared`] has what several of them use.
+//! Each module is an actor that `docs/background/design.md` lists, with its private parts below it. [`shared`] has what several of them use.
 
 pub mod availability;
 pub mod binding;

@@ -4,39 +4,25 @@ use std::collections::BTreeSet;
 
 use super::{Page, Place, split};
 
-/// The anchor that stands for every anchor without a row of its own.
-const OTHERS: &str = "*";
-
 /// Returns each old page and anchor with the new page and anchor.
 fn rows() -> impl Iterator<Item = ((&'static str, &'static str), (&'static str, &'static str))> {
     let lines = include_str!("moves.txt").lines().filter(|line| !line.starts_with('#'));
     lines.filter_map(|line| line.split_once(' ')).map(|(old, new)| (split(old), split(new)))
 }
 
-fn moved(name: &str, anchor: &str) -> Option<(&'static str, &'static str)> {
-    rows().find(|(old, _)| *old == (name, anchor)).map(|(_, new)| new)
-}
-
 /// Returns the place that has this address, or had it in an earlier manual.
 pub(super) fn resolve(name: &str, anchor: &str) -> Option<Place> {
-    Place::at(name, anchor).or_else(|| match moved(name, anchor) {
-        Some((name, anchor)) => Place::at(name, anchor),
-        None => resolve(moved(name, OTHERS)?.0, anchor),
+    Place::at(name, anchor).or_else(|| {
+        let (_, (name, anchor)) = rows().find(|(old, _)| *old == (name, anchor))?;
+        Place::at(name, anchor)
     })
 }
 
 /// Returns all anchors that [`resolve`] accepts with this name.
 pub(super) fn anchors(name: &str) -> BTreeSet<String> {
     let headings = Page::named(name).map(Page::headings).unwrap_or_default();
-    let mut found: BTreeSet<_> = headings.iter().map(super::Heading::anchor).collect();
-    for ((_, anchor), (new_name, _)) in rows().filter(|((old_name, _), _)| *old_name == name) {
-        if anchor == OTHERS {
-            found.extend(anchors(new_name));
-        } else if !anchor.is_empty() {
-            found.insert(anchor.to_owned());
-        }
-    }
-    found
+    let old = rows().filter(|((old_name, anchor), _)| *old_name == name && !anchor.is_empty());
+    headings.iter().map(super::Heading::anchor).chain(old.map(|((_, anchor), _)| anchor.to_owned())).collect()
 }
 
 #[cfg(test)]
@@ -46,7 +32,7 @@ mod tests {
 
     #[test]
     fn every_row_leads_from_an_unused_address_to_a_current_one() {
-        for (old, new) in rows().filter(|((_, anchor), _)| *anchor != OTHERS) {
+        for (old, new) in rows() {
             assert!(Place::at(old.0, old.1).is_none(), "{old:?} is in use");
             assert!(Place::at(new.0, new.1).is_some(), "{old:?} leads to {new:?}, which does not exist");
         }

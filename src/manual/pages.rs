@@ -11,71 +11,48 @@ macro_rules! page {
     };
 }
 
-const START: &str = "Start";
-const DELIVER: &str = "Deliver applications";
-const CHANGE: &str = "Change a fleet safely";
-const CLUSTERS: &str = "Clusters";
-const OPERATE: &str = "Operate";
-const KINDS: &str = "Reference: kinds";
-const RULES: &str = "Reference: rules and rare cases";
-const PROGRAM: &str = "Reference: the program";
-const ANNEX: &str = "Annex";
+pub(super) const HANDBOOK: &str = "Handbook";
+const TOPICS: &str = "Optional topics";
+const BACKGROUND: &str = "Background";
+const KINDS: &str = "Kinds";
+const REFERENCE: &str = "Reference";
 const DEVELOPMENT: &str = "Development";
 
 /// The pages in the order of reading. A name has no folder, because the web page reads `/docs/A/B` as the section B of A.
 pub const PAGES: &[Page] = &[
-    page!(START, "start" / "concepts"),
-    page!(START, "start" / "why"),
-    page!(START, "start" / "dev"),
-    page!(START, "start" / "design"),
-    page!(START, "start" / "install"),
-    page!(START, "start" / "init"),
-    page!(START, "start" / "first-cluster"),
-    page!(START, "start" / "production"),
-    page!(DELIVER, "guides" / "applications"),
-    page!(DELIVER, "guides" / "helm-repositories"),
-    page!(DELIVER, "guides" / "values"),
-    page!(DELIVER, "guides" / "workloads"),
-    page!(DELIVER, "guides" / "hooks"),
-    page!(DELIVER, "guides" / "ownership"),
-    page!(DELIVER, "guides" / "folders"),
-    page!(DELIVER, "guides" / "defaults"),
-    page!(DELIVER, "guides" / "overlays"),
-    page!(DELIVER, "guides" / "secrets"),
-    page!(DELIVER, "guides" / "environments"),
-    page!(DELIVER, "guides" / "moving-in"),
-    page!(DELIVER, "guides" / "moving-out"),
-    page!(CHANGE, "guides" / "review"),
-    page!(CHANGE, "guides" / "pipelines"),
-    page!(CHANGE, "guides" / "rollouts"),
-    page!(CHANGE, "guides" / "stages"),
-    page!(CHANGE, "guides" / "checks"),
-    page!(CHANGE, "guides" / "undo"),
-    page!(CHANGE, "guides" / "keep-mistakes-small"),
-    page!(CHANGE, "guides" / "teams"),
-    page!(CHANGE, "guides" / "ui"),
-    page!(CLUSTERS, "clusters" / "reports"),
-    page!(CLUSTERS, "clusters" / "tokens"),
-    page!(CLUSTERS, "clusters" / "health"),
-    page!(CLUSTERS, "clusters" / "target-clusters"),
-    page!(CLUSTERS, "clusters" / "guard"),
-    page!(CLUSTERS, "clusters" / "everyday-tasks"),
-    page!(CLUSTERS, "clusters" / "signing"),
-    page!(CLUSTERS, "clusters" / "sites"),
-    page!(CLUSTERS, "clusters" / "site-images"),
-    page!(CLUSTERS, "clusters" / "site-space"),
+    page!(HANDBOOK, "handbook" / "concepts"),
+    page!(HANDBOOK, "handbook" / "install"),
+    page!(HANDBOOK, "handbook" / "first-cluster"),
+    page!(HANDBOOK, "handbook" / "production"),
+    page!(HANDBOOK, "handbook" / "week"),
+    page!(HANDBOOK, "handbook" / "applications"),
+    page!(HANDBOOK, "handbook" / "values"),
+    page!(HANDBOOK, "handbook" / "folders"),
+    page!(HANDBOOK, "handbook" / "secrets"),
+    page!(HANDBOOK, "handbook" / "review"),
+    page!(HANDBOOK, "handbook" / "pipelines"),
+    page!(HANDBOOK, "handbook" / "rollouts"),
+    page!(HANDBOOK, "handbook" / "undo"),
+    page!(HANDBOOK, "handbook" / "keep-mistakes-small"),
+    page!(HANDBOOK, "handbook" / "clusters"),
+    page!(HANDBOOK, "handbook" / "health"),
+    page!(HANDBOOK, "handbook" / "signing"),
+    page!(HANDBOOK, "handbook" / "operate"),
+    page!(HANDBOOK, "handbook" / "restore"),
     // The alerts link to this file, so it must not move.
-    page!(OPERATE, "troubleshoot", "docs/troubleshoot.md"),
-    page!(OPERATE, "operate" / "status"),
-    page!(OPERATE, "operate" / "operate"),
-    page!(OPERATE, "operate" / "monitoring"),
-    page!(OPERATE, "operate" / "registries"),
-    page!(OPERATE, "operate" / "share-the-page"),
-    page!(OPERATE, "operate" / "restore"),
-    page!(OPERATE, "operate" / "upgrades"),
-    page!(OPERATE, "changelog", "CHANGELOG.md"),
-    page!(OPERATE, "operate" / "rendering"),
-    page!(OPERATE, "operate" / "debug"),
+    page!(HANDBOOK, "troubleshoot", "docs/troubleshoot.md"),
+    page!(TOPICS, "topics" / "teams"),
+    page!(TOPICS, "topics" / "checks"),
+    page!(TOPICS, "topics" / "moving-in"),
+    page!(TOPICS, "topics" / "moving-out"),
+    page!(TOPICS, "topics" / "sites"),
+    page!(TOPICS, "topics" / "site-images"),
+    page!(TOPICS, "topics" / "packages"),
+    page!(TOPICS, "topics" / "functions"),
+    page!(TOPICS, "topics" / "discovery"),
+    page!(BACKGROUND, "background" / "why"),
+    page!(BACKGROUND, "background" / "dev"),
+    page!(BACKGROUND, "background" / "design"),
     page!(KINDS, "reference" / "kinds-and-conditions"),
     page!(KINDS, "reference" / "target"),
     page!(KINDS, "reference" / "release"),
@@ -92,32 +69,25 @@ pub const PAGES: &[Page] = &[
     page!(KINDS, "reference" / "packagerevision"),
     page!(KINDS, "reference" / "shared-types"),
     page!(KINDS, "reference" / "annotations"),
-    page!(RULES, "reference" / "version-rules"),
-    page!(RULES, "reference" / "workload-rules"),
-    page!(RULES, "reference" / "build-rules"),
-    page!(RULES, "reference" / "plan-rules"),
-    page!(RULES, "reference" / "apply-rules"),
-    page!(RULES, "reference" / "wait-rules"),
-    page!(RULES, "reference" / "rollout-rules"),
-    page!(RULES, "reference" / "removal-rules"),
-    page!(RULES, "reference" / "restore-rules"),
-    page!(RULES, "reference" / "health-rules"),
-    page!(RULES, "reference" / "site-rules"),
-    page!(RULES, "reference" / "ui-states"),
-    page!(RULES, "reference" / "equivalent-fields"),
-    page!(PROGRAM, "reference" / "flags"),
-    page!(PROGRAM, "chart", "deploy/helm/solar-controller/README.md"),
-    page!(PROGRAM, "reference" / "metrics"),
-    page!(PROGRAM, "reference" / "size-limits"),
-    page!(PROGRAM, "reference" / "performance"),
-    page!(PROGRAM, "reference" / "versions"),
-    page!(PROGRAM, "reference" / "glossary"),
-    page!(ANNEX, "annex" / "discovery"),
-    page!(ANNEX, "annex" / "packages"),
-    page!(ANNEX, "annex" / "packages-in-a-cluster"),
-    page!(ANNEX, "annex" / "packages-in-git"),
-    page!(ANNEX, "annex" / "functions"),
-    page!(ANNEX, "annex" / "from-solar-porch-kpt"),
+    page!(REFERENCE, "reference" / "init"),
+    page!(REFERENCE, "reference" / "build"),
+    page!(REFERENCE, "reference" / "helm-settings"),
+    page!(REFERENCE, "reference" / "target-clusters"),
+    page!(REFERENCE, "reference" / "registries"),
+    page!(REFERENCE, "reference" / "controller"),
+    page!(REFERENCE, "reference" / "share-the-page"),
+    page!(REFERENCE, "reference" / "backups"),
+    page!(REFERENCE, "reference" / "equivalent-fields"),
+    page!(REFERENCE, "reference" / "from-solar-porch-kpt"),
+    page!(REFERENCE, "reference" / "flags"),
+    page!(REFERENCE, "reference" / "outputs"),
+    page!(REFERENCE, "chart", "deploy/helm/solar-controller/README.md"),
+    page!(REFERENCE, "reference" / "metrics"),
+    page!(REFERENCE, "reference" / "size-limits"),
+    page!(REFERENCE, "reference" / "performance"),
+    page!(REFERENCE, "reference" / "versions"),
+    page!(REFERENCE, "reference" / "glossary"),
+    page!(REFERENCE, "changelog", "CHANGELOG.md"),
     page!(DEVELOPMENT, "development" / "architecture"),
 ];
 
@@ -126,6 +96,16 @@ mod tests {
     use std::path::Path;
 
     use super::*;
+
+    #[test]
+    fn the_manual_can_be_read() {
+        let words = |page: &Page| page.text.split_whitespace().count();
+        let handbook: Vec<_> = PAGES.iter().filter(|page| page.group == HANDBOOK).map(words).collect();
+        assert!(handbook.len() <= 20 && handbook.iter().sum::<usize>() <= 25_000, "{handbook:?}");
+        // The index and the design decisions, which the program does not carry, take the rest of 90,000.
+        let all: usize = PAGES.iter().filter(|page| page.path.starts_with("docs/")).map(words).sum();
+        assert!(all <= 87_000, "{all} words: move rare rules into messages and comments");
+    }
 
     #[test]
     fn the_program_carries_every_page_in_docs_under_the_name_of_its_file() {

@@ -106,7 +106,7 @@ fn every_command_in_the_manual_has_valid_arguments() {
 fn docs_prints_the_pages_a_page_or_a_section() {
     let list = text(&run(&["docs"]).stdout);
     assert!(
-        list.starts_with("Start:\n  concepts ") && list.contains("\nOperate:\n  troubleshoot "),
+        list.starts_with("Handbook:\n  concepts ") && list.contains("\nOptional topics:\n  teams "),
         "{list}"
     );
     let page = text(&run(&["docs", "target"]).stdout);
@@ -117,7 +117,7 @@ fn docs_prints_the_pages_a_page_or_a_section() {
     assert!(!page.contains("<!--"), "{page}");
     let section = text(&run(&["docs", "troubleshoot#targets-fail"]).stdout);
     assert!(section.starts_with("## Targets fail\n") && !section.contains("\n## "), "{section}");
-    for (address, named) in [("tragets", "Try target, "), ("troubleshoot#targetsfail", "targets-fail")] {
+    for (address, named) in [("tragets", "Try target"), ("troubleshoot#targetsfail", "targets-fail")] {
         let refused = run(&["docs", address]);
         assert_eq!(refused.status.code(), Some(1));
         assert!(text(&refused.stderr).contains(named), "{refused:?}");
@@ -135,8 +135,8 @@ fn links_to_renamed_and_merged_pages_lead_to_their_sections() {
         ("docs/limits.md", "Size limits"),
         ("mistakes#held-releases", "Held Releases"),
         ("plan", "Preview a change"),
-        ("plan#input", "Input"),
-        ("plan#what-it-does-not-show", "What it does not show"),
+        ("plan#input", "Preview a change"),
+        ("plan#what-it-does-not-show", "What it cannot see"),
         ("values", "Set values"),
         ("values#overrides", "Overrides"),
         ("values#values-from-the-target", "Values from the Target"),
@@ -149,7 +149,7 @@ fn links_to_renamed_and_merged_pages_lead_to_their_sections() {
         ("protection", "Finalizers"),
         ("docs/protection.md", "Finalizers"),
         ("protection#find-out-what-blocks-a-deletion", "Find out what blocks a deletion"),
-        ("protection#the-secret-was-deleted-first", "The Secret was deleted first"),
+        ("protection#the-secret-was-deleted-first", "Delete a namespace"),
         ("RenderTask", "RenderTask"),
         ("rendertask#fields", "Fields of a RenderTask"),
         ("rendertask.md#conditions", "Conditions of a RenderTask"),
@@ -163,7 +163,7 @@ fn links_to_renamed_and_merged_pages_lead_to_their_sections() {
         ("renderartifact#conditions", "Conditions of a RenderArtifact"),
         ("renderartifact#events", "Events of a RenderArtifact"),
         ("renderartifact#lifecycle-of-tags", "Lifecycle of tags"),
-        ("renderartifact#registries-with-several-hostnames", "Registries with several hostnames"),
+        ("renderartifact#registries-with-several-hostnames", "Move a registry"),
     ] {
         let section = manual::read(address).unwrap();
         assert_eq!(section.lines().next().unwrap().trim_start_matches(['#', ' ']), heading, "{address}");
@@ -188,6 +188,9 @@ fn docs_finds_the_section_about_a_word() {
         ("rollout", "rollouts"),
         ("referencegrant", "grants"),
         ("secrets", "secrets"),
+        ("freeze", "week#freeze"),
+        ("hotfix", "week#hotfix"),
+        ("rollback", "week#rollback"),
         ("availability", "design#the-componentversion-controller-availability"),
         ("token bucket", "design#the-registry-actor-and-its-token-bucket"),
         ("render-art", "design#naming-rules"),

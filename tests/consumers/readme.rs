@@ -17,7 +17,7 @@ pub fn commands(section: &str) -> Vec<Line> {
 
 /// The commands that look at the examples of `dev`.
 pub fn look_around() -> Vec<Line> {
-    read(include_str!("../../docs/start/dev.md"), "Look around")
+    read(include_str!("../../docs/background/dev.md"), "Look around")
 }
 
 fn read(text: &str, section: &str) -> Vec<Line> {

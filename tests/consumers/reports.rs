@@ -16,7 +16,7 @@ fn with_release(namespace: &'static str) -> Option<Story> {
     Some(story)
 }
 
-/// `make bench` runs this with `--nocapture` for the figure in docs/reference/performance.md.
+/// `make bench` runs this with `--nocapture`, which prints the times.
 #[test]
 #[allow(clippy::disallowed_methods, reason = "the printed figure is real time")]
 fn with_an_agent_installed_means_that_the_changed_workload_runs() {

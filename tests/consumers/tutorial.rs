@@ -1,4 +1,4 @@
-//! Follows docs/start/first-cluster.md: saves each of its files, runs each of its commands, and compares the output.
+//! Follows docs/handbook/first-cluster.md: saves each of its files, runs each of its commands, and compares the output.
 //!
 //! Only the two hosts on the page are replaced. The page has no commands for the following, which [`Stage`] provides:
 //!
@@ -176,7 +176,7 @@ impl Running {
 
 #[test]
 fn every_command_of_the_tutorial_prints_what_the_page_shows() {
-    let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/start/first-cluster.md");
+    let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/handbook/first-cluster.md");
     let page = Page::read(&std::fs::read_to_string(file).unwrap()).unwrap();
     assert!(page.steps.len() >= 15, "only {} commands were found", page.steps.len());
     let Some(stage) = Stage::start() else { return };

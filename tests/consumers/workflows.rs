@@ -33,7 +33,7 @@ struct Runner {
 #[test]
 fn the_manual_prints_the_workflow_for_gitlab() {
     let text = include_str!("../../examples/repository/.gitlab-ci.yml");
-    assert!(include_str!("../../docs/guides/pipelines.md").contains(&format!("```yaml\n{text}```")));
+    assert!(include_str!("../../docs/handbook/pipelines.md").contains(&format!("```yaml\n{text}```")));
 }
 
 impl Runner {

@@ -213,7 +213,7 @@ fn the_list_of_files_for_a_new_kind_is_complete() {
     assert!(needed.len() >= 6, "{needed:?}");
 }
 
-const DESIGN: &str = "docs/start/design.md";
+const DESIGN: &str = "docs/background/design.md";
 
 #[test]
 fn the_design_page_names_every_actor() {

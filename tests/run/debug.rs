@@ -52,7 +52,7 @@ fn the_port_serves_the_manual() {
         assert!(runbooks.contains("<h2 id=\"targets-fail\">"), "{runbooks}");
         let former = text(&sim.running, "/debug/docs/exact-rules?format=html").await;
         assert!(
-            former.contains(" id=\"the-web-page\"") && former.contains("/debug/docs/ui-states"),
+            former.contains(" id=\"the-web-page\"") && former.contains("/debug/docs/operate#status"),
             "{former}"
         );
         for path in ["/debug/docs/nothing", "/debug/docstarget", "/debug/docs/../Cargo.toml"] {

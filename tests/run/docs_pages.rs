@@ -180,7 +180,7 @@ fn the_pages_list_every_finalizer_annotation_and_label() {
     };
     let finalizers: BTreeSet<&str> =
         with("_FINALIZER").into_iter().map(|name| name.strip_prefix(PREFIX).unwrap()).collect();
-    assert_eq!(column(&pages["rendering.md"], "finalizer"), finalizers);
+    assert_eq!(column(&pages["controller.md"], "finalizer"), finalizers);
     let annotations = &(&with("_ANNOTATION") | &with("_ANNOTATION_PREFIX")) | &with("_LABEL");
     assert_eq!(finalizers.len() + annotations.len(), names.len(), "there are constants of another kind");
     let documented = words(&pages["annotations.md"]);

@@ -149,7 +149,7 @@ fn content(sim: &Simulation) -> (String, Vec<[String; 3]>) {
     (tag, releases.values().map(chart).collect())
 }
 
-/// The steps of a rollback in `docs/clusters/everyday-tasks.md`.
+/// The steps of a rollback in `docs/handbook/undo.md`.
 #[test]
 fn a_cluster_can_be_rolled_back_to_an_earlier_version_and_then_follows_again() {
     on_paused_time(|| async {

@@ -65,7 +65,16 @@ fn add_targets(sim: &Simulation, count: usize) {
 
 /// The highest number of requests for a Target with three releases whose charts other Targets already use.
 ///
-/// docs/reference/performance.md lists each request with its reason.
+/// | requests | why |
+/// | --- | --- |
+/// | 1 finalizer | charts are deleted with the Target |
+/// | 1 status of the Target | `kubectl wait` must not accept the old chart |
+/// | 4 RenderBindings | they protect charts from deletion |
+/// | 4 RenderTasks, and their results | input and digest survive a crash |
+/// | 1 RenderArtifact, and its digest | the tag can be deleted safely |
+/// | 3 statuses of ReleaseBindings | they show whether the Release is accepted |
+/// | 1 event | users see each version |
+/// | 2 reads | the RenderTask may have been deleted, and credentials may change |
 ///
 /// Payloads are cached since the first Target, or known from the answers to the controller's own writes. A Target that
 /// takes longer than a second also writes intermediate states.

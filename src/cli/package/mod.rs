@@ -282,7 +282,7 @@ pub(crate) fn tell(text: &str) {
 pub(crate) struct Folder {
     pub root: PathBuf,
     pub package: Package,
-    /// Links and other entries that are not files. Functions do not see them.
+    /// Links and other entries that are not files. Functions do not see them, so that nothing outside the package changes.
     pub others: Vec<PathBuf>,
 }
 

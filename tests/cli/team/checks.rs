@@ -208,7 +208,7 @@ fn the_query_of_the_manual_needs_requests_without_errors(scene: &Scene) {
     ]);
     let server =
         format!("https://{address}/prefix/ --prometheus-ca-file '{}'", authority.certificate.display());
-    let (_, example) = include_str!("../../../docs/guides/checks.md")
+    let (_, example) = include_str!("../../../docs/topics/checks.md")
         .split_once("```sh\nsolar-controller rollout check bakery/cake smoke-test")
         .unwrap();
     let flags = example.split("```").next().unwrap().replace("\\\n", "");

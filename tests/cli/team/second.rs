@@ -1,4 +1,4 @@
-//! A platform team adds a second team with the objects in docs/guides/teams.md: with RBAC, the admission policy, the page in a browser,
+//! A platform team adds a second team with the objects in docs/topics/teams.md: with RBAC, the admission policy, the page in a browser,
 //! Prometheus and Alertmanager.
 
 use std::fs;
@@ -20,7 +20,7 @@ fn file(path: &str) -> String {
 
 /// Returns the objects in the manual that are meant for the management cluster.
 fn manual() -> Vec<Value> {
-    let page = file("docs/guides/teams.md");
+    let page = file("docs/topics/teams.md");
     let blocks = page.split("```yaml\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let documents =
         blocks.flat_map(serde_yaml_ng::Deserializer::from_str).map(|it| Value::deserialize(it).unwrap());

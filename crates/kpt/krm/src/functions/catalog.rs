@@ -1,4 +1,4 @@
-//! The table of built-in functions and their versions. `docs/annex/functions.md` repeats it.
+//! The table of built-in functions and their versions. `docs/topics/functions.md` repeats it.
 
 use std::ops::RangeInclusive;
 

@@ -13,7 +13,7 @@ use krm::{
 
 const VECTORS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../../shared/vectors");
 
-/// Cases with intended differences. `docs/annex/packages.md` lists them, too.
+/// Cases with intended differences. `docs/topics/packages.md` lists them, too.
 const EXCEPTIONS: &[(&str, &str)] = &[
     (
         "krm-more/kptfile/function-returning-nothing",

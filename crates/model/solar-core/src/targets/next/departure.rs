@@ -359,5 +359,5 @@ pub(super) fn leaving(release: &ObjectName) -> String {
 
 /// Returns the message for a Release that has to give way to `winner`.
 pub(super) fn held_winner(winner: &ObjectName) -> String {
-    format!("It gives way to Release {winner}, but that is held")
+    format!("It gives way to Release {winner}, but that is held. Correct that Release, or unbind it")
 }

@@ -1,4 +1,5 @@
-//! A Release without Pods is healthy, but a change that takes all its workloads away is no success.
+//! A Release without Pods is healthy, but a change that takes all its workloads away is no success: a misspelt value can make a chart
+//! render nothing.
 //!
 //! The status of the Target remembers what each Release had. That costs no write, because one precedes each new bootstrap chart.
 

@@ -215,7 +215,10 @@ fn a_message_names_the_cause_and_the_remedy() {
             "runs db; loses db to=sql; accepts sql; stopped db",
             "correct or unbind Release fleet/sql, to which it gives way".into(),
         ),
-        ("runs db; loses db to=sql", "It gives way to Release fleet/sql, but that is held".into()),
+        (
+            "runs db; loses db to=sql",
+            "It gives way to Release fleet/sql, but that is held. Correct that Release, or unbind it".into(),
+        ),
         (
             "runs db; restore fleet",
             "after a restore or a rebuild (a restore in fleet is not over). To keep it".into(),
