@@ -294,4 +294,22 @@ impl Disk for Local {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         runtime.block_on(Git::at(folder).head()).ok()?
     }
+
+    fn changes(&self, folder: &Path, commit: &str) -> Option<Vec<PathBuf>> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
+        let git = Git::at(folder);
+        let commit = runtime.block_on(git.resolve(commit)).ok()??;
+        let edited = runtime.block_on(git.run(&[
+            "diff",
+            "--name-only",
+            "--no-renames",
+            "--relative",
+            "-z",
+            &commit,
+            "--",
+        ]));
+        let new = runtime.block_on(git.run(&["ls-files", "--others", "--exclude-standard", "-z"]));
+        let names = [edited.ok()?, new.ok()?].concat();
+        Some(String::from_utf8_lossy(&names).split_terminator('\0').map(|name| folder.join(name)).collect())
+    }
 }

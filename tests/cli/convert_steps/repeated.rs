@@ -130,6 +130,11 @@ fn nothing_is_written_unless_all_checks_pass_and_each_script_goes_on_after_an_in
     site.set_condition("kustomizations root", ["Ready", "True", "ReconciliationSucceeded"]);
     site.stumble_through(after);
     assert_eq!(site.old_objects(), [root]);
+
+    // A repetition leaves a later suspension alone.
+    site.patch("kustomizations root", &json!({ "spec": { "suspend": true } }));
+    assert_eq!(site.script(after, 0).0, None);
+    assert_eq!(site.old_objects()[0][0]["suspend"], true);
 }
 
 #[test]

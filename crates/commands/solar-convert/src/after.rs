@@ -35,7 +35,7 @@ pub(crate) fn write(moved: &Move<'_>, settings: &Settings<'_>) -> String {
         }
         if parent.kind != Kind::ApplicationSet {
             let arguments = [starting(parent).to_string()].into_iter().chain(address(parent.object));
-            resumes.push(call(parent.home, "merge", arguments));
+            resumes.push(call(parent.home, "restore", arguments));
         }
     }
     let mut seen = BTreeSet::new();

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use serde_json::{Value, json};
 
 use crate::Options;
+use crate::drift::Running;
 use crate::input::{ARGO, Cluster, HELM, KUSTOMIZE, Object};
 use crate::json::items;
 use crate::overlay::Overlay;
@@ -153,6 +154,10 @@ pub(crate) struct Application<'a> {
     /// Reasons why the user's checkouts may differ from what the application runs. They change with each commit, so only the report
     /// prints them, and the written files do not.
     pub doubts: BTreeSet<String>,
+    /// The checkouts that it reads, until they are compared with its cluster.
+    pub running: Vec<Running>,
+    /// Whether a checkout has another commit than its cluster, and git cannot tell what differs.
+    pub has_other_commit: bool,
     pub origin: Option<Origin>,
     pub verdict: Verdict,
     /// Indexes of the applications that create it, and that it creates.
@@ -185,6 +190,8 @@ impl<'a> Application<'a> {
             notes: BTreeSet::new(),
             release_notes: Vec::new(),
             doubts: BTreeSet::new(),
+            running: Vec::new(),
+            has_other_commit: false,
             origin: None,
             verdict: Verdict::default(),
             parents: BTreeSet::new(),
@@ -224,8 +231,13 @@ impl<'a> Application<'a> {
             self.needs_in_flux_namespace(&format!("the ServiceAccount {account}"));
         }
         let is_failing = |it: &Value| it["type"] == "Ready" && it["status"] == "False";
-        if items(&self.object.status["conditions"]).iter().any(is_failing) {
-            self.note("It is not ready, so the cluster may run something older than its spec, which the Release follows");
+        match (items(&self.object.status["conditions"]).iter().any(is_failing), self.kind) {
+            // Flux may have rolled a failed upgrade back. The Release would repeat it, and not roll it back.
+            (true, Kind::HelmRelease) => self.set_aside(
+                "It is not ready, so the cluster may run something older than its spec, which the Release follows. Repair or revert it first",
+            ),
+            (true, _) => self.note("It is not ready, so the cluster may run something older than its spec, which the Release follows"),
+            (false, _) => {}
         }
     }
 

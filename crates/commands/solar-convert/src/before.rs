@@ -21,7 +21,6 @@ pub(crate) fn write(moved: &Move<'_>, settings: &Settings<'_>, unchanged: Vec<St
         array("targets", targets),
         variable("label", LABEL),
         variable("push", settings.options.push.as_deref().unwrap_or_default()),
-        variable("run", settings.run),
     ];
     let stopping = |chosen: Vec<usize>| -> Vec<_> {
         batches(all, chosen).iter().flat_map(|it| stop(moved, it, settings.run)).collect()

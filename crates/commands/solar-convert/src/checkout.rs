@@ -8,6 +8,7 @@ use std::rc::Rc;
 use solar_core::reporting::escape::word;
 
 use crate::application::Application;
+use crate::drift::{Noting, Running};
 use crate::scan::{self, Reader, Scan};
 use crate::snapshot::{self, Input};
 use crate::{Options, slug};
@@ -20,6 +21,10 @@ pub trait Disk {
     fn text(&self, file: &Path) -> Option<String>;
     /// Returns the commit that `folder` has checked out, with `-dirty` appended if tracked files differ from it.
     fn commit(&self, folder: &Path) -> Option<String>;
+    /// Returns the files below `folder` that differ from `commit`, also new and deleted ones. Returns `None` if git cannot tell.
+    fn changes(&self, _folder: &Path, _commit: &str) -> Option<Vec<PathBuf>> {
+        None
+    }
 }
 
 /// The checkout of a source.
@@ -41,15 +46,12 @@ pub(crate) struct Checkouts<'a> {
     pub disk: &'a dyn Disk,
     options: &'a Options,
     revisions: Revisions,
-    /// The commit of each of the options' repositories.
-    commits: Vec<Option<String>>,
     scans: RefCell<Scans>,
 }
 
 impl<'a> Checkouts<'a> {
     pub fn new(disk: &'a dyn Disk, options: &'a Options, revisions: Revisions) -> Self {
-        let commits = options.repositories.iter().map(|it| disk.commit(&it.folder)).collect();
-        Self { disk, options, revisions, commits, scans: RefCell::default() }
+        Self { disk, options, revisions, scans: RefCell::default() }
     }
 
     /// Returns the checkout of `url` at `revision`. `running` is the commit that the cluster has, or empty.
@@ -97,21 +99,16 @@ impl<'a> Checkouts<'a> {
         };
         let folder = &self.options.repositories[at].folder;
         let shown = relative(&self.options.directory, folder);
-        if !snapshot::is_fixed(revision) {
-            let followed = format!("{url}#{}", if revision.is_empty() { "HEAD" } else { revision });
-            if !self.options.output.starts_with(folder) {
-                application.inputs.insert((Input::Branch, format!("{followed} in {shown}")));
-            } else if !name.is_empty() {
-                application.inputs.insert((Input::OwnBranch, followed));
-            }
-        }
-        application.doubts.extend(match &self.commits[at] {
-            Some(commit) if commit == running => None,
-            Some(commit) if !running.is_empty() => Some(format!(
-                "The cluster has the commit {running}, but the folder {shown} has {commit}. The Release delivers the folder"
-            )),
-            _ => Some(format!("Nothing shows that the folder {shown} has the files that the cluster runs")),
-        });
+        let followed = format!("{url}#{}", if revision.is_empty() { "HEAD" } else { revision });
+        application.inputs.extend(
+            match (snapshot::is_fixed(revision), self.options.output.starts_with(folder)) {
+                (false, false) => Some((Input::Branch, format!("{followed} in {shown}"))),
+                (false, true) => (!name.is_empty()).then_some((Input::OwnBranch, followed)),
+                (true, true) => Some((Input::Pin, followed)),
+                (true, false) => None,
+            },
+        );
+        application.running.push(Running { root: folder.clone(), commit: running.to_owned() });
         Some(folder.clone())
     }
 
@@ -139,7 +136,11 @@ impl<'a> Checkouts<'a> {
     pub fn scan(&self, root: &Path, folder: &Path, reader: Reader, components: &[PathBuf]) -> Rc<Scan> {
         let mut scans = self.scans.borrow_mut();
         let scan = scans.entry((folder.to_owned(), reader, components.to_vec()));
-        Rc::clone(scan.or_insert_with(|| Rc::new(scan::read(self.disk, root, folder, reader, components))))
+        Rc::clone(scan.or_insert_with(|| {
+            let disk = Noting { disk: self.disk, paths: RefCell::default() };
+            let scan = scan::read(&disk, root, folder, reader, components);
+            Rc::new(Scan { paths: disk.paths.into_inner(), ..scan })
+        }))
     }
 
     pub fn show(&self, path: &Path) -> String {

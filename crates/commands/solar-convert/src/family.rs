@@ -10,6 +10,8 @@ use crate::json::{is_set, items, text, text_or};
 use crate::names::without_target;
 use crate::scan::{Entry, Sign};
 
+/// Begins the note for an obstacle that `--accept` has overruled.
+pub(crate) const ACCEPTED: &str = "Accepted: ";
 /// The end of the reason for a parent that only stays because of a child.
 pub(crate) const CHILD_STAYS: &str = "which stays. Move that first";
 /// The same for an application that stays because it stays on another cluster.
@@ -165,7 +167,7 @@ pub(crate) fn decide(
         }
         if application.content.is_some() && accepted.contains(&application.name) {
             let obstacles = std::mem::take(&mut application.obstacles);
-            application.notes.extend(obstacles.into_iter().map(|it| format!("Accepted: {it}")));
+            application.notes.extend(obstacles.into_iter().map(|it| format!("{ACCEPTED}{it}")));
         }
         application.fate = own_fate(application);
     }

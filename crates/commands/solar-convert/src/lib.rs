@@ -19,6 +19,7 @@ mod argo;
 mod before;
 mod checkout;
 mod defaults;
+mod drift;
 mod dropped;
 mod earlier;
 mod edit;
@@ -150,6 +151,7 @@ pub fn convert_with(
             applications.push(application);
         }
     }
+    drift::check(&mut applications, disk, options);
     names::check_targets(&applications, options)?;
     progress::check_output(&applications, options, disk)?;
     family::link(&mut applications);

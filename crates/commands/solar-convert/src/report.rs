@@ -12,7 +12,7 @@ use crate::{Options, family, snapshot};
 
 /// The file with the report in full.
 const FILE: &str = ".report.txt";
-/// The most lines of a report with its steps. Each application that is set aside may add one.
+/// The most lines of a report with its steps. Each application that is set aside or accepted may add one.
 const LIMIT: usize = 100;
 /// The most lines that the steps may take of these.
 const STEPS_LIMIT: usize = 40;
@@ -37,6 +37,8 @@ pub(crate) fn write(
     let obstacles =
         collect(with(Fate::SetAside).flat_map(|it| it.obstacles.iter().map(|why| (why, &it.name))));
     let notes = moving.iter().flat_map(|it| it.notes.iter().chain(&it.doubts).map(|what| (what, &it.name)));
+    // An accepted application is rendered for the first time, so the user may not know all its obstacles yet.
+    let (accepted, notes): (Vec<_>, Vec<_>) = notes.partition(|it| it.0.starts_with(family::ACCEPTED));
     let (restarts, uncompared) = (restarts(&moving), uncompared(&moving));
     let no_restarts = match (restarts.is_empty(), uncompared.is_empty()) {
         (false, _) => "",
@@ -49,6 +51,10 @@ pub(crate) fn write(
         Section {
             shortening: Shortening::LinePerItem,
             ..section(&format!("Set aside in {}", show(ASIDE)), 3, obstacles)
+        },
+        Section {
+            shortening: Shortening::LinePerItem,
+            ..section("Moved with --accept", 3, collect(accepted))
         },
         section("Different after the move", 6, collect(notes)),
         section(

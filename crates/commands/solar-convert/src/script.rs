@@ -72,6 +72,7 @@ pub(crate) fn write(
         // With a shared set, `apply --prune` of one output would delete the Releases of another.
         &variable("set", &slug(&output, 40)),
         &variable("kubeconfig", kubeconfig),
+        &variable("run", settings.run),
         &array("releases", *releases),
         own,
     ]

@@ -23,6 +23,8 @@ pub(crate) enum Input {
     Branch,
     /// A branch of the checkout that has the output.
     OwnBranch,
+    /// A tag or a commit of the checkout that has the output.
+    Pin,
 }
 
 impl Input {
@@ -49,6 +51,9 @@ impl Input {
             }
             Self::OwnBranch => {
                 "New commits of these branches. Merge into the branch that your pipeline applies instead"
+            }
+            Self::Pin => {
+                "Pins to these tags or commits. The Releases deliver each commit that your pipeline applies. Promote with stages instead, or give a pin its own folder with `--repository URL#TAG=FOLDER`"
             }
         }
     }

@@ -27,6 +27,8 @@ struct Facts {
     has_written_hooks: bool,
     /// Whether some of its values are on the cluster.
     has_unread_values: bool,
+    /// Whether the rendered files may be others than its cluster runs.
+    has_other_commit: bool,
     /// The parameters whose numbers the Release has as text.
     numbers: Vec<String>,
 }
@@ -48,6 +50,7 @@ pub(super) fn give(application: &mut Application<'_>, outcome: Option<Outcome>) 
         has_run_hooks: synced.chain(items(&status["resources"])).any(is_hook),
         has_written_hooks: application.scan.as_ref().is_some_and(|it| it.has(Sign::ArgoHook)),
         has_unread_values: is_set(&spec["valuesFrom"]),
+        has_other_commit: application.has_other_commit,
         numbers: parameters::with_long_numbers(&own_source(spec)["helm"]["parameters"]),
     };
     let Decision { verdict, obstacles, notes } = decide(&facts, outcome);
@@ -86,6 +89,9 @@ fn decide(facts: &Facts, outcome: Option<Outcome>) -> Decision {
                     .map(|it| format!("Its chart fills the {it} at random, so the move changes that data")),
             );
             match (restarts.is_empty(), facts.has_unread_values) {
+                _ if facts.has_other_commit => Verdict::NotCompared(
+                    "your checkout lacks the commit that the cluster runs. Fetch it".to_owned(),
+                ),
                 (false, _) => Verdict::Restarts(restarts),
                 (true, true) => {
                     Verdict::NotCompared("the values of `valuesFrom` are on the cluster".to_owned())
@@ -132,6 +138,7 @@ mod tests {
             has_run_hooks: has("ran"),
             has_written_hooks: has("written"),
             has_unread_values: has("valuesFrom"),
+            has_other_commit: has("other-commit"),
             numbers: has("number").then(|| "tag".to_owned()).into_iter().collect(),
         };
         let some = |word: &str| names(if has(word) { "a" } else { "" });
@@ -167,6 +174,8 @@ mod tests {
             ("alike ran argo-hook pre-upgrade", "Differs; It has hooks of"),
             ("alike argo-hook flux", "Same"),
             ("alike valuesFrom flux", "NotCompared"),
+            ("alike other-commit", "NotCompared"),
+            ("alike restart other-commit", "NotCompared"),
             ("alike random", "Same; Its chart fills the"),
             ("alike random lookup", "Same; Its chart calls `lookup`,"),
             ("differs number", "Differs; Its Release would deliver; The parameter tag is"),

@@ -1,6 +1,5 @@
 # shellcheck shell=bash disable=SC2016,SC2154
 
-STOPPED=convert.solar.opendefense.cloud/stopped
 RELEASES=releases.solar.opendefense.cloud
 # Whether each object that was checked has been stopped by this script.
 all_stopped=
@@ -163,15 +162,6 @@ restore_set() {
     merge "$1" "$2" applicationsets.argoproj.io "$3"
   fi
   rm -f -- "$file"
-}
-
-# PATCH NAMESPACE RESOURCE NAME...: patches those objects that this script has stopped.
-restore() {
-  local name mark
-  for name in "${@:4}"; do
-    mark=$(cluster get -n "$2" "$3" "$name" --ignore-not-found -o "jsonpath={.metadata.annotations.${STOPPED//./\\.}}")
-    if [ "$mark" = "$run" ]; then merge "$1" "$2" "$3" "$name"; fi
-  done
 }
 
 undo() {

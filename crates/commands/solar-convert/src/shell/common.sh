@@ -2,6 +2,7 @@
 
 # kustomize-controller undoes the edits of kubectl, except those of this manager.
 MANAGER=--field-manager=flux-client-side-apply
+STOPPED=convert.solar.opendefense.cloud/stopped
 # While this holds a flag, the API server checks each write and stores nothing.
 trial=()
 context=
@@ -52,6 +53,15 @@ try() {
 
 # PATCH NAMESPACE RESOURCE NAME...
 merge() { write patch -n "$2" "${@:3}" "$MANAGER" --type merge -p "$1"; }
+
+# PATCH NAMESPACE RESOURCE NAME...: patches those objects that the first script has stopped, and that nothing has started since.
+restore() {
+  local name mark
+  for name in "${@:4}"; do
+    mark=$(cluster get -n "$2" "$3" "$name" --ignore-not-found -o "jsonpath={.metadata.annotations.${STOPPED//./\\.}}")
+    if [ "$mark" = "$run" ]; then merge "$1" "$2" "$3" "$name"; fi
+  done
+}
 
 # NAMESPACE NAME: prints `application/NAME` for each Application that this ApplicationSet owns.
 owned_by() {

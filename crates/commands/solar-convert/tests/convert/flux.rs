@@ -95,7 +95,12 @@ fn a_field_without_an_equal_sets_its_application_aside_until_it_is_accepted() {
         assert!(outcome.calls("stop_all").is_empty());
         let mut options = options();
         options.accepted.insert("web".to_owned());
-        Outcome::with(&options, &clusters, &[]).assert_says(&["Accepted: ", why, "1 converted"]);
+        Outcome::with(&options, &clusters, &[]).assert_says(&[
+            "Moved with --accept",
+            "Accepted: ",
+            why,
+            "1 converted",
+        ]);
     }
 }
 
@@ -233,6 +238,54 @@ fn one_folder_stands_for_one_branch_and_another_commit_is_named() {
         "--repository 'https://git.example.com/platform#next=sources/platform-next'",
         "The cluster has the commit 0ld, but the folder . has c0ffee",
     ]);
+}
+
+#[test]
+fn an_application_stays_if_a_file_that_it_reads_differs_from_the_commit_on_its_cluster() {
+    let files = [
+        ("shop/kustomization.yaml", "resources: [../base, ../loose.yaml]"),
+        ("base/kustomization.yaml", "resources: [a.yaml]"),
+        ("base/a.yaml", CONFIG_MAP),
+        ("loose.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: b}\n"),
+    ];
+    for (changed, is_read) in [
+        ("shop/deleted.yaml", true),
+        ("base/a.yaml", true),
+        ("base/settings.env", true),
+        ("loose.yaml", true),
+        ("other/a.yaml", false),
+        ("shopping.yaml", false),
+        ("fleet/releases/shop.yaml", false),
+    ] {
+        let mut objects = cluster(&[kustomization("shop", json!({}), &[])]);
+        objects[0]["status"]["artifact"]["revision"] =
+            json!(format!("main@sha1:before-{}", changed.replace('/', "+")));
+        let outcome = Outcome::of(&[("prod", objects)], &files);
+        if is_read {
+            outcome.assert_aside(
+                "shop",
+                &format!("Your checkout differs from what its cluster runs in {changed}."),
+            );
+        } else {
+            outcome.assert_says(&["1 converted"]);
+            assert!(!outcome.report.contains("the commit"), "{changed}: {}", outcome.report);
+        }
+    }
+}
+
+#[test]
+fn a_pin_to_the_own_checkout_is_named_because_it_ends() {
+    let mut objects = cluster(&[kustomization("shop", json!({}), &[])]);
+    objects[0]["spec"]["ref"] = json!({ "tag": "v1.2.3" });
+    Outcome::of(&[("prod", objects)], &[("shop/a.yaml", CONFIG_MAP)])
+        .assert_says(&["Pins to these tags or commits", "https://git.example.com/platform#v1.2.3"]);
+}
+
+#[test]
+fn a_helm_release_that_fails_stays_because_flux_may_have_rolled_it_back() {
+    let status = json!({ "status": { "conditions": [{ "type": "Ready", "status": "False" }] } });
+    let failing = with(helm_release("web", json!({})), status);
+    Outcome::of(&[("prod", cluster(&[failing]))], &[]).assert_aside("web", "It is not ready");
 }
 
 #[test]

@@ -40,6 +40,11 @@ impl Disk for Files {
     fn commit(&self, _: &Path) -> Option<String> {
         Some("c0ffee".to_owned())
     }
+
+    /// The checkout knows the commits `before-FILE`, since which only that file has changed. A `+` stands for a slash.
+    fn changes(&self, folder: &Path, commit: &str) -> Option<Vec<PathBuf>> {
+        Some(vec![folder.join(commit.strip_prefix("before-")?.replace('+', "/"))])
+    }
 }
 
 fn object(kind: &str, name: &str, spec: Value) -> Value {

@@ -115,7 +115,7 @@ fn run(call: &str, objects: &mut Vec<Value>) {
             && names.iter().any(|name| it["metadata"]["name"] == *name)
     };
     match &words[..] {
-        ["merge", patch, _, resource, names @ ..] => {
+        ["merge" | "restore", patch, _, resource, names @ ..] => {
             let patch = serde_json::from_str(patch.trim_matches('\'')).unwrap();
             objects.iter_mut().filter(|it| is_among(it, resource, names)).for_each(|it| merge(it, &patch));
         }
