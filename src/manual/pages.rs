@@ -30,7 +30,16 @@ pub const PAGES: &[Page] = &[
     page!(HANDBOOK, "handbook" / "folders"),
     page!(HANDBOOK, "handbook" / "secrets"),
     page!(HANDBOOK, "handbook" / "review"),
-    page!(HANDBOOK, "handbook" / "pipelines"),
+    // A reader without the repository cannot follow the link to the workflow, with which this page ends.
+    Page {
+        text: concat!(
+            include_str!("../../docs/handbook/pipelines.md"),
+            "\n```yaml\n",
+            include_str!("../../examples/repository/.gitlab-ci.yml"),
+            "```\n"
+        ),
+        ..page!(HANDBOOK, "handbook" / "pipelines")
+    },
     page!(HANDBOOK, "handbook" / "rollouts"),
     page!(HANDBOOK, "handbook" / "undo"),
     page!(HANDBOOK, "handbook" / "keep-mistakes-small"),

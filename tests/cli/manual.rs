@@ -197,7 +197,8 @@ fn docs_finds_the_section_about_a_word() {
         ("HeldBack", "target#releasesrendered"),
         ("SolarReleaseHeld", "troubleshoot#a-release-does-not-reach-a-cluster"),
     ] {
-        let found = text(&run(&["docs", word]).stdout);
+        let words: Vec<_> = ["docs"].into_iter().chain(word.split(' ')).collect();
+        let found = text(&run(&words).stdout);
         assert!(found.starts_with(&manual::read(address).unwrap()), "{word}: {found}");
     }
     assert_eq!(manual::look_up("docs/README.md"), Ok(manual::contents()));

@@ -33,7 +33,9 @@ struct Runner {
 #[test]
 fn the_manual_prints_the_workflow_for_gitlab() {
     let text = include_str!("../../examples/repository/.gitlab-ci.yml");
-    assert!(include_str!("../../docs/handbook/pipelines.md").contains(&format!("```yaml\n{text}```")));
+    assert!(
+        solar_controller::manual::read("pipelines#gitlab").unwrap().contains(&format!("```yaml\n{text}```"))
+    );
 }
 
 impl Runner {

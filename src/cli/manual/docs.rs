@@ -10,10 +10,10 @@ use crate::manual::{self, PAGES};
 /// Arguments of `docs`.
 #[derive(Debug, Args)]
 pub struct DocsArgs {
-    /// A page such as concepts, a section such as troubleshoot#targets-fail, or a word such as HeldBack. A word finds a page or
-    /// a kind, else a heading or an alert, else a reason or another entry of a table. Without it, the pages are listed
+    /// A page such as concepts, a section such as troubleshoot#targets-fail, or words such as HeldBack or token bucket. They
+    /// find a page or a kind, else a heading or an alert, else a reason or another entry of a table. Without this argument, the pages are listed
     #[arg(value_name = "PAGE", add = ArgValueCandidates::new(names))]
-    pub page: Option<String>,
+    pub words: Vec<String>,
 }
 
 fn names() -> Vec<CompletionCandidate> {
@@ -25,9 +25,9 @@ fn names() -> Vec<CompletionCandidate> {
 /// # Errors
 /// Suggests addresses that exist.
 pub fn run(args: &DocsArgs) -> Result<(), String> {
-    match &args.page {
-        Some(page) => say(&manual::look_up(page)?),
-        None => say(&format!(
+    match &args.words[..] {
+        words @ [_, ..] => say(&manual::look_up(&words.join(" "))?),
+        [] => say(&format!(
             "{}\nRead one with: {} docs PAGE\nA heading, a kind, a reason or an alert also finds its section.\n",
             manual::contents(),
             program_name()

@@ -154,7 +154,7 @@ fn fact(finding: &str) -> String {
 fn surroundings(all: &[Application<'_>]) -> Entries {
     const IMAGES: &str = "Image automation does not edit Releases. See `solar-controller docs pipelines#new-images-and-charts-with-renovate`";
     const CHAT: &str =
-        "Notifications do not cover Releases. See `solar-controller docs monitoring#messages-in-a-chat`";
+        "Notifications do not cover Releases. See `solar-controller docs operate#messages-in-a-chat`";
     let homes: BTreeMap<_, _> = all.iter().map(|it| (&it.home.name, it.home)).collect();
     let mut found = Entries::new();
     let others =

@@ -9,7 +9,7 @@ use solar_explain::escape::word;
 
 use crate::objects::{DoctorFinding, manual, remedy};
 
-const PAGE: &str = "production#11-the-alerts-are-installed";
+const PAGE: &str = "operate#alerts";
 
 pub(super) type Labels = BTreeMap<String, String>;
 
@@ -106,7 +106,7 @@ pub(super) fn check(Monitoring { rules, monitors }: &Monitoring) -> Result<Optio
             message: "no PrometheusRule has the alerts of the controller, so failures raise no alert"
                 .to_owned(),
             objects: Vec::new(),
-            advice: manual(fix, "monitoring#alerts"),
+            advice: manual(fix, "operate#alerts"),
         }));
     }
     let results = [rules, monitors].map(|part| part.unloaded().map(|it| it.map(|object| (part, object))));

@@ -324,7 +324,7 @@ fn agents(facts: &Facts) -> Found {
                 None => ("\"$IMAGE\"".to_owned(), " Set IMAGE to that image."),
             };
             let fix = format!("Connect each cluster again, with the image of the controller.{note}");
-            connect(first, &format!(" --agent-image {image}"), &fix, "reports#run-connect-again")
+            connect(first, &format!(" --agent-image {image}"), &fix, "clusters#run-connect-again")
         },
     ))
 }
@@ -340,7 +340,7 @@ fn keys(facts: &Facts) -> Found {
     Ok(about(targets, "Target", message, |_| {
         manual(
             "Upgrade the agent, and resume a suspended Target. An agent that runs elsewhere has no key: pass --skip keys.",
-            "tokens#a-new-login-without-a-visit",
+            "restore#agents-after-a-restore",
         )
     }))
 }
@@ -354,7 +354,7 @@ fn reports(facts: &Facts) -> Found {
             objects: Vec::new(),
             advice: manual(
                 "Connect a cluster, for example with `connect fleet/edge-1 --cluster-context edge-1`.",
-                "reports#connect-a-cluster",
+                "clusters#connect-a-cluster",
             ),
         }));
     }
@@ -365,7 +365,7 @@ fn reports(facts: &Facts) -> Found {
     let targets = cache.targets.names().filter(|it| !reporting.contains(it) || is_silent(it));
     Ok(about(targets, "Target", "without a current report, so failures there go unnoticed", |first| {
         let fix = "Connect each cluster, or carry its reports. `status` says why one is silent.";
-        connect(first, "", fix, "reports#connect-a-cluster")
+        connect(first, "", fix, "clusters#connect-a-cluster")
     }))
 }
 
@@ -389,7 +389,7 @@ fn pulls(facts: &Facts) -> Found {
         "where Flux cannot pull the bootstrap chart, so no change arrives",
         |first| {
             let fix = "Connect each cluster again. That copies a missing pull Secret, renews the certificates, and names any other cause.";
-            connect(first, "", fix, "reports#pull-secrets")
+            connect(first, "", fix, "clusters#pull-secrets")
         },
     ))
 }
@@ -403,7 +403,7 @@ fn targets(facts: &Facts) -> Found {
         "outside git, so `plan` misses the effects there, and only the management cluster has the labels";
     Ok(about(outside.map(|it| &it.meta.name), "Target", message, |first| {
         let fix = "Write each Target to a folder that `apply` reads, such as fleet/targets, and commit it.";
-        connect(first, " --output fleet/targets", fix, "reports#keep-the-target-in-git")
+        connect(first, " --output fleet/targets", fix, "clusters#connect-a-cluster")
     }))
 }
 

@@ -21,7 +21,7 @@ pub(crate) fn budgets(cache: &Cache) -> Option<DoctorFinding> {
     about(releases.map(|it| &it.meta.name), "Release", message, |_| {
         manual(
             "Set spec.rollout.maxOffline, for example to 50%. With 0, rollouts keep waiting for every cluster.",
-            "stages#offline-clusters",
+            "rollouts#offline-clusters",
         )
     })
 }

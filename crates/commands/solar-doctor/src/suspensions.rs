@@ -35,7 +35,7 @@ pub(crate) fn finding(targets: &[ObjectName]) -> Option<DoctorFinding> {
     about(targets, "Target", message, |_| {
         manual(
             &format!("Resume each Target, or commit its annotation {SUSPEND_ANNOTATION}: \"true\"."),
-            "everyday-tasks#suspend",
+            "clusters#suspend",
         )
     })
 }

@@ -320,7 +320,7 @@ fn wanted_files(
     });
     let has_releases = contents.release.as_ref().map(|it| {
         format!(
-            "it could change the Releases or hide the defaults in {}. See `solar-controller docs defaults`",
+            "it could change the Releases or hide the defaults in {}. See `solar-controller docs applications#defaults`",
             it.display()
         )
     });

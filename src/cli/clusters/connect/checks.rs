@@ -143,7 +143,7 @@ pub(super) fn may_follow(
         return Err(format!(
             "the cluster follows another Target, {other}, which still gets reports. Connecting it would uninstall its workloads. \
              Check --cluster-context. If this cluster is a copy of that Target's cluster, replace it with an empty one. If it is \
-             the only one, see `solar-controller docs everyday-tasks#rename-a-target`"
+             the only one, see `solar-controller docs clusters#rename-a-target`"
         ));
     }
     Err(format!(

@@ -113,7 +113,7 @@ impl TargetCluster<'_> {
         let Some(controller) = self.get::<Deployment>("helm-controller").await? else {
             warning(&format!(
                 "the cluster has the CRDs of Flux, but no Deployment helm-controller in {namespace}. \
-                 Check that Flux runs, with the flags in `solar-controller docs target-clusters#flags-for-helm-controller-in-production`"
+                 Check that Flux runs, with the flags in `solar-controller docs clusters#flags-for-helm-controller-in-production`"
             ));
             return Ok(None);
         };

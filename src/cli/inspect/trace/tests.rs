@@ -345,7 +345,7 @@ fn a_blocked_deletion_links_to_the_page_about_finalizers() {
     objects.add("Registry", "charts", json!({ "hostname": "r.example" }), &conditions)["metadata"]["deletionTimestamp"] =
         json!(at(900));
     let printed = text(&objects.tree("Registry", "charts"));
-    assert!(printed.contains("Deleting") && printed.ends_with("docs rendering#finalizers\n"), "{printed}");
+    assert!(printed.contains("Deleting") && printed.ends_with("docs controller#finalizers\n"), "{printed}");
 }
 
 fn package(conditions: &[[&str; 4]]) -> Objects {

@@ -78,7 +78,7 @@ pub fn for_release(release: &CachedRelease, reason: &str) -> Advice {
         rolled_out::PAUSED if release.is_as_committed.is_some() => Advice::new(
             "If it is paused in git, as in a freeze, wait until `paused: true` is removed from its file or its defaults.yaml. Only resume it if a command has paused it.",
             format!("solar-controller rollout status {}", word(&name.to_string())),
-            "defaults#freeze",
+            "week#freeze",
         ),
         _ => rollout_of(name, reason, state.map(|it| &*it.revision)),
     }
@@ -159,7 +159,7 @@ pub fn of(explanation: &Explanation) -> Advice {
         (Cause::InUse, _) => (
             "It is being deleted, and works until its users are gone. If that was a mistake, create a copy with another name, and let them refer to it. If it waits for a Target to see what it keeps, resume or repair that Target.",
             describe(kind, name),
-            "rendering#finalizers",
+            "controller#finalizers",
         ),
         (Cause::Quota(quota), _) => (
             "Raise the quota, or delete objects that count against it. Everything continues by itself.",
@@ -234,7 +234,7 @@ pub fn of(explanation: &Explanation) -> Advice {
         (_, releases_rendered::HELD_BACK) => (
             "Correct the Release, or revert its last change. Its workloads stay as they are.",
             describe(kind, name),
-            "target-clusters#changes-that-are-held-back",
+            "applications#what-an-edit-does",
         ),
         (_, removing::AWAITING_CONFIRMATION) => (
             "Check the cluster, and then confirm the removal with the command in the cause.",
@@ -325,7 +325,7 @@ pub(crate) fn unhealthy(target: &ObjectName) -> Advice {
 /// For `targets` that the command `verb` suspends or resumes.
 pub(crate) fn suspension(fix: &str, verb: &str, targets: &[ObjectName]) -> Advice {
     let names: Vec<_> = targets.iter().take(MAX_NAMES).map(|it| word(&it.to_string())).collect();
-    Advice::new(fix, format!("solar-controller {verb} {}", names.join(" ")), "everyday-tasks#suspend")
+    Advice::new(fix, format!("solar-controller {verb} {}", names.join(" ")), "clusters#suspend")
 }
 
 /// For a removal in its delay, on these `targets`. There must be at least one.
@@ -412,7 +412,7 @@ pub(crate) fn left_behind(target: &ObjectName) -> Advice {
     Advice::new(
         "If the cluster is retired, delete what is left. Otherwise create the Target again.",
         format!("solar-controller agent-account {} --revoke", word(&target.to_string())),
-        "tokens#revoke-a-token",
+        "clusters#tokens",
     )
 }
 
@@ -422,7 +422,7 @@ pub(crate) fn ignored_login() -> Advice {
         "Send a new login from the management cluster that is to be in charge. Check --server and --server-ca. If the agent \
          needs none, remove the annotation solar.opendefense.cloud/login from its Target.",
         "solar-controller recover",
-        "tokens#a-new-login-without-a-visit",
+        "restore#agents-after-a-restore",
     )
 }
 
@@ -544,7 +544,7 @@ pub fn object(kind: &str, name: &ObjectName) -> Advice {
     Advice::new(
         "Correct what the error names. The object is tried again by itself.",
         format!("solar-controller debug {kind}/{name}"),
-        "debug#the-story-of-an-object",
+        "controller#debug",
     )
 }
 
@@ -587,7 +587,7 @@ pub fn clock() -> Advice {
     Advice::new(
         "Synchronize the clock of the controller's node.",
         format!("{CHECK_CONTROLLER} -o wide"),
-        "status#status",
+        "operate#status",
     )
 }
 
