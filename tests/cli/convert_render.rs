@@ -206,6 +206,41 @@ fn the_hash_of_an_encrypted_file_restarts_pods_and_an_encrypted_secret_does_not(
         &convert(&repository, &objects),
         &["restart once: hashed (Deployment web) Applications: 2 converted"],
     );
+    // The Pods then read a copy of the Secret.
+    repository.defaults("fleet", &json!({ "restartOnConfig": true }));
+    assert_says(&convert(&repository, &objects), &["whole (Deployment web) Applications: 2 converted"]);
+}
+
+#[test]
+fn convert_and_its_first_script_both_notice_files_that_the_cluster_does_not_run() {
+    let Some(repository) = Repository::new() else { return };
+    repository.write("shop/a.yaml", config_map("a", "b"));
+    repository.write("lib/base.yaml", config_map("base", "b"));
+    let commit = repository.commit("Begin");
+    let mut shop = application("shop", json!({}));
+    shop["status"] = json!({ "sync": { "status": "Synced", "revision": commit } });
+    assert_says(&convert(&repository, &[shop.clone()]), &["1 converted"]);
+    let script = fs::read_to_string(repository.root.join("fleet/.before-edit.sh")).unwrap();
+    let check = script.replace("\nmain \"$@\"\n", "\ncheck_files\n");
+    let complaint = |check: &str| {
+        let ran = repository.command("bash").args(["-c", check]).output().unwrap();
+        (!ran.status.success()).then(|| String::from_utf8(ran.stderr).unwrap())
+    };
+    repository.write("notes.txt", "Nothing reads this.");
+    repository.commit("Add the Releases");
+    assert_eq!(complaint(&check), None);
+    assert!(complaint(&check.replace(&commit, &"1".repeat(40))).unwrap().contains("lacks the commit"));
+    for (file, is_committed) in [("shop/new.yaml", false), ("shop/new.yaml", true), ("lib/base.yaml", true)] {
+        repository.git(&["rm", "--quiet", "--force", "--ignore-unmatch", "shop/new.yaml"]);
+        repository.write(file, config_map("new", "b"));
+        if is_committed {
+            repository.commit("Change it");
+        }
+        assert!(complaint(&check).unwrap().starts_with(&format!("{file}\nThese files")), "{file}");
+    }
+    fs::remove_dir_all(repository.root.join("fleet")).unwrap();
+    convert(&repository, &[shop]);
+    assert_aside(&repository, "shop", "Your checkout differs from what prod runs, as in lib/base.yaml.");
 }
 
 #[test]

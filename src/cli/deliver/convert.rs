@@ -12,7 +12,9 @@ use serde_json::Value;
 use solar_build::{Access, PlainHttp};
 use solar_cluster::throttling::LONGEST_WAIT;
 use solar_cluster::{Connection, explain};
-use solar_convert::{Cluster, Disk, File, KINDS, Options, Repository, Tools, Write, is_own, normalize, slug};
+use solar_convert::{
+    Changes, Cluster, Disk, File, KINDS, Options, Repository, Tools, Write, is_own, normalize, slug,
+};
 use solar_fleet::Problem;
 use solar_plan::Rendering;
 use solar_process::git::Git;
@@ -295,21 +297,24 @@ impl Disk for Local {
         runtime.block_on(Git::at(folder).head()).ok()?
     }
 
-    fn changes(&self, folder: &Path, commit: &str) -> Option<Vec<PathBuf>> {
+    fn changes(&self, folder: &Path, commit: &str) -> Option<Changes> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         let git = Git::at(folder);
         let commit = runtime.block_on(git.resolve(commit)).ok()??;
-        let edited = runtime.block_on(git.run(&[
-            "diff",
-            "--name-only",
-            "--no-renames",
-            "--relative",
-            "-z",
-            &commit,
-            "--",
-        ]));
-        let new = runtime.block_on(git.run(&["ls-files", "--others", "--exclude-standard", "-z"]));
-        let names = [edited.ok()?, new.ok()?].concat();
-        Some(String::from_utf8_lossy(&names).split_terminator('\0').map(|name| folder.join(name)).collect())
+        let list = |arguments: &[&str]| -> Option<Vec<_>> {
+            let names = runtime.block_on(git.run(arguments)).ok()?;
+            Some(
+                String::from_utf8_lossy(&names)
+                    .split_terminator('\0')
+                    .map(|name| folder.join(name))
+                    .collect(),
+            )
+        };
+        let diff = |filter| {
+            list(&["diff", "--name-only", "--no-renames", "--relative", "-z", filter, &commit, "--"])
+        };
+        let new =
+            [diff("--diff-filter=A")?, list(&["ls-files", "--others", "--exclude-standard", "-z"])?].concat();
+        Some(Changes { edited: diff("--diff-filter=a")?, new })
     }
 }

@@ -20,6 +20,7 @@ esac
 const PROGRAM: &str = r#"#!/bin/sh
 case " $* " in
 *" --dry-run "*) [ ! -e broken ] ;;
+" wait "*" -o json "*) [ ! -e silent ] || echo '{"objects": [{"counts": {"notConfirmed": 1}}]}' ;;
 " apply "*) kubectl label --local -f fleet/releases -f fleet/registries.yaml solar.opendefense.cloud/set=fleet -o json >applied.json &&
   kubectl apply -f applied.json ;;
 esac
@@ -128,6 +129,9 @@ fn nothing_is_written_unless_all_checks_pass_and_each_script_goes_on_after_an_in
         &json!({ "status": { "inventory": { "entries": [] } } }),
     );
     site.set_condition("kustomizations root", ["Ready", "True", "ReconciliationSucceeded"]);
+    site.succeed("touch silent");
+    site.assert_refuses(after, "Not all clusters have reported");
+    site.succeed("rm silent");
     site.stumble_through(after);
     assert_eq!(site.old_objects(), [root]);
 

@@ -154,9 +154,9 @@ pub(crate) struct Application<'a> {
     /// Reasons why the user's checkouts may differ from what the application runs. They change with each commit, so only the report
     /// prints them, and the written files do not.
     pub doubts: BTreeSet<String>,
-    /// The checkouts that it reads, until they are compared with its cluster.
+    /// The checkouts that it reads.
     pub running: Vec<Running>,
-    /// Whether a checkout has another commit than its cluster, and git cannot tell what differs.
+    /// Whether a checkout has other files than its cluster, or may have.
     pub has_other_commit: bool,
     pub origin: Option<Origin>,
     pub verdict: Verdict,
@@ -230,14 +230,15 @@ impl<'a> Application<'a> {
             self.helm("serviceAccountName", account);
             self.needs_in_flux_namespace(&format!("the ServiceAccount {account}"));
         }
-        let is_failing = |it: &Value| it["type"] == "Ready" && it["status"] == "False";
-        match (items(&self.object.status["conditions"]).iter().any(is_failing), self.kind) {
-            // Flux may have rolled a failed upgrade back. The Release would repeat it, and not roll it back.
-            (true, Kind::HelmRelease) => self.set_aside(
+        let ready = items(&self.object.status["conditions"]).iter().find(|it| it["type"] == "Ready");
+        // Flux may have rolled a failed change back, or never applied it. The Release would try it again, and not roll it back.
+        // A Kustomization is `Unknown` during each reconcile, but a HelmRelease only while Helm works.
+        if ready.is_some_and(|it| {
+            it["status"] == "False" || it["status"] == "Unknown" && self.kind == Kind::HelmRelease
+        }) {
+            self.set_aside(
                 "It is not ready, so the cluster may run something older than its spec, which the Release follows. Repair or revert it first",
-            ),
-            (true, _) => self.note("It is not ready, so the cluster may run something older than its spec, which the Release follows"),
-            (false, _) => {}
+            );
         }
     }
 

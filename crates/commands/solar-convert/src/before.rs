@@ -8,7 +8,7 @@ use crate::kubectl::{Batch, batches, starting};
 use crate::names::digest;
 use crate::script::{self, Settings, array, call, variable};
 use crate::steps::Move;
-use crate::{LABEL, guards, protection, slug};
+use crate::{LABEL, drift, guards, protection, slug};
 
 const PURPOSE: &str = "# Run this before the edit in git. It stops the old tool, and lets the Releases take over. Until they do, --undo takes it back.\n";
 
@@ -16,8 +16,12 @@ const PURPOSE: &str = "# Run this before the edit in git. It stops the old tool,
 pub(crate) fn write(moved: &Move<'_>, settings: &Settings<'_>, unchanged: Vec<String>) -> String {
     let Move { all, going, above, staying, .. } = moved;
     let targets: BTreeSet<_> = all.iter().filter(|it| it.fate == Fate::Moves).map(|it| &it.target).collect();
+    let files = drift::guards(all, settings.options);
     let own = [
-        array("programs", ["kubectl", "solar-controller"]),
+        array(
+            "programs",
+            ["kubectl", "solar-controller"].into_iter().chain((!files.is_empty()).then_some("git")),
+        ),
         array("targets", targets),
         variable("label", LABEL),
         variable("push", settings.options.push.as_deref().unwrap_or_default()),
@@ -36,6 +40,7 @@ pub(crate) fn write(moved: &Move<'_>, settings: &Settings<'_>, unchanged: Vec<St
     let restores = batches(all, going.union(above).copied()).iter().rev().flat_map(restore).collect();
     let functions = [
         ("check_unchanged", unchanged),
+        ("check_files", files),
         ("check_flux", guards::flux_is_fit(all)),
         ("stop_all", stops),
         ("restore_all", restores),

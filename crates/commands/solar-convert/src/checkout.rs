@@ -8,7 +8,7 @@ use std::rc::Rc;
 use solar_core::reporting::escape::word;
 
 use crate::application::Application;
-use crate::drift::{Noting, Running};
+use crate::drift::{Changes, Running};
 use crate::scan::{self, Reader, Scan};
 use crate::snapshot::{self, Input};
 use crate::{Options, slug};
@@ -21,8 +21,8 @@ pub trait Disk {
     fn text(&self, file: &Path) -> Option<String>;
     /// Returns the commit that `folder` has checked out, with `-dirty` appended if tracked files differ from it.
     fn commit(&self, folder: &Path) -> Option<String>;
-    /// Returns the files below `folder` that differ from `commit`, also new and deleted ones. Returns `None` if git cannot tell.
-    fn changes(&self, _folder: &Path, _commit: &str) -> Option<Vec<PathBuf>> {
+    /// Returns how the files below `folder` differ from `commit`, or `None` if git cannot tell.
+    fn changes(&self, _folder: &Path, _commit: &str) -> Option<Changes> {
         None
     }
 }
@@ -136,11 +136,7 @@ impl<'a> Checkouts<'a> {
     pub fn scan(&self, root: &Path, folder: &Path, reader: Reader, components: &[PathBuf]) -> Rc<Scan> {
         let mut scans = self.scans.borrow_mut();
         let scan = scans.entry((folder.to_owned(), reader, components.to_vec()));
-        Rc::clone(scan.or_insert_with(|| {
-            let disk = Noting { disk: self.disk, paths: RefCell::default() };
-            let scan = scan::read(&disk, root, folder, reader, components);
-            Rc::new(Scan { paths: disk.paths.into_inner(), ..scan })
-        }))
+        Rc::clone(scan.or_insert_with(|| Rc::new(scan::read(self.disk, root, folder, reader, components))))
     }
 
     pub fn show(&self, path: &Path) -> String {

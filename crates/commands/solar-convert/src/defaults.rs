@@ -1,6 +1,7 @@
 //! The file of defaults that applies to the output.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use serde_json::Value;
 use solar_build::defaults::{FILE, KIND};
@@ -18,22 +19,38 @@ pub(crate) struct Defaults {
     pub file: String,
     /// Null if no file applies.
     pub spec: Value,
+    /// If none applies: the files in the folders beside the output, which the user may expect to apply.
+    pub beside: BTreeSet<String>,
 }
 
 impl Defaults {
     /// Returns the nearest file, as `build` finds it. That also names the faults in it.
     pub fn find(options: &Options, disk: &dyn Disk) -> Self {
-        for folder in options.output.join("releases").ancestors() {
+        let read = |folder: &Path| {
             let file = folder.join(FILE);
-            let found = documents(&disk.text(&file).unwrap_or_default()).unwrap_or_default();
-            if let Some(mut document) = found.into_iter().find(|it| it["kind"] == KIND) {
-                return Self { file: relative(&options.directory, &file), spec: document["spec"].take() };
+            let found = documents(&disk.text(&file)?).ok()?.into_iter().find(|it| it["kind"] == KIND);
+            Some((relative(&options.directory, &file), found?["spec"].take()))
+        };
+        for folder in options.output.join("releases").ancestors() {
+            if let Some((file, spec)) = read(folder) {
+                return Self { file, spec, ..Self::default() };
             }
             if disk.list(folder).unwrap_or_default().iter().any(|it| it.0 == ".git") {
                 break;
             }
         }
-        Self::default()
+        let above = options.output.parent().filter(|it| it.starts_with(&options.directory));
+        let folders = above
+            .into_iter()
+            .flat_map(|it| disk.list(it).into_iter().flatten().map(|(name, _)| it.join(name)));
+        Self { beside: folders.filter_map(|it| Some(read(&it)?.0)).collect(), ..Self::default() }
+    }
+
+    /// Returns why there are no steps during a freeze. They would stop the old tool, and no Release would take over.
+    pub fn freeze(&self) -> Option<String> {
+        (self.spec["rollout"]["paused"] == true).then(|| {
+            format!("{} pauses all rollouts, so the Releases could not take over. End that freeze", self.file)
+        })
     }
 
     /// Returns whether it has stages, which those of a Release would replace.

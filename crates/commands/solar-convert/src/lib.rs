@@ -64,6 +64,7 @@ use self::application::{Application, Fate, Kind};
 use self::checkout::Checkouts;
 pub use self::checkout::{Disk, Repository, normalize};
 use self::defaults::Defaults;
+pub use self::drift::Changes;
 use self::earlier::Earlier;
 pub use self::input::{Cluster, KINDS};
 pub use self::names::slug;
@@ -179,7 +180,7 @@ pub fn convert_with(
     let mut files = std::mem::take(&mut releases.files);
     files.extend(earlier::record(&applications, &groups, &releases.names, options));
     files.extend(registries::files(&moving, options));
-    let (steps, scripts) = steps::write(&applications, &waiters, &names, options);
+    let (steps, scripts) = steps::write(&applications, &waiters, &names, setting.defaults, options);
     let (report, whole) = report::write(&applications, &releases, setting.defaults, &steps, options);
     files.extend(scripts.into_iter().chain([whole]));
     Ok(Conversion { files, report })

@@ -64,6 +64,13 @@ pub(crate) fn write(
         ),
         section("Releases without a canary", 3, releases.without_canary.clone()),
         section(&format!("{} also applies", defaults.file), 3, defaults.entries(&moving, options)),
+        section(
+            "Without defaults",
+            3,
+            collect(defaults.beside.iter().map(|it| {
+                ("Their stages and freezes do not reach this output. Copy one into it, and convert again", it)
+            })),
+        ),
         section("Not converted", 2, surroundings(all)),
         section("Not compared, so they may differ, restart, or have hooks of Argo CD", 3, uncompared),
         section("Restarts", 3, restarts),

@@ -80,8 +80,6 @@ pub(crate) enum Sign {
 pub(crate) struct Scan {
     pub entries: Rc<[Entry]>,
     pub signs: BTreeSet<Sign>,
-    /// The files and folders that were read for it, such as the bases of a kustomization.
-    pub paths: BTreeSet<PathBuf>,
     /// The folder's own kustomization, or null.
     pub kustomization: Value,
     /// Without a kustomization: the files and folders that the old tool applies, each with its part of `entries`.

@@ -9,6 +9,7 @@ use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Content, Fate, Kind};
 use crate::checkout::relative;
+use crate::defaults::Defaults;
 use crate::edit::{self, Edit, item};
 use crate::family::ancestors;
 use crate::names::digest;
@@ -43,6 +44,7 @@ pub(crate) fn write(
     all: &[Application<'_>],
     waiters: &[Waiter],
     releases: &[String],
+    defaults: &Defaults,
     options: &Options,
 ) -> (String, Vec<File>) {
     let going: BTreeSet<_> = (0..all.len()).filter(|it| all[*it].fate.goes()).collect();
@@ -50,7 +52,8 @@ pub(crate) fn write(
         return (String::new(), Vec::new());
     }
     let path = |name: &str| relative(&options.directory, &options.output.join(name));
-    let missing: Vec<_> = guards::missing(all, options).iter().map(|it| item(it)).collect();
+    let missing: Vec<_> =
+        guards::missing(all, options).iter().chain(&defaults.freeze()).map(|it| item(it)).collect();
     let (short, whole, scripts) = if missing.is_empty() {
         let above: BTreeSet<_> = going.iter().flat_map(|it| ancestors(all, *it)).collect();
         let mut staying: Vec<_> = above.difference(&going).copied().collect();

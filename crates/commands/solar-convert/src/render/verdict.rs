@@ -89,9 +89,9 @@ fn decide(facts: &Facts, outcome: Option<Outcome>) -> Decision {
                     .map(|it| format!("Its chart fills the {it} at random, so the move changes that data")),
             );
             match (restarts.is_empty(), facts.has_unread_values) {
-                _ if facts.has_other_commit => Verdict::NotCompared(
-                    "your checkout lacks the commit that the cluster runs. Fetch it".to_owned(),
-                ),
+                _ if facts.has_other_commit => {
+                    Verdict::NotCompared("the cluster may run other files than your checkout has".to_owned())
+                }
                 (false, _) => Verdict::Restarts(restarts),
                 (true, true) => {
                     Verdict::NotCompared("the values of `valuesFrom` are on the cluster".to_owned())

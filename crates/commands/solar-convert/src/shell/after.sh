@@ -119,6 +119,7 @@ main() {
   said=$(management get releases.solar.opendefense.cloud "${releases[@]}" -o name 2>&1 >/dev/null &&
     solar-controller wait -n "$namespace" --timeout 5m "${releases[@]}" 2>&1) ||
     fail "$said" "Not all Releases run. Let $output/.before-edit.sh finish first."
+  all_confirm
   try delete_all
   check_edit
 

@@ -41,6 +41,21 @@ same_children() {
   [ "${owned//$'\n'/ }" = "$3" ] || changed "applicationsets/$2 in $1"
 }
 
+# FOLDER COMMIT OWN PATH...: fails unless this checkout has the files of the commit that a cluster runs, apart from those in OWN.
+# A new file only counts in these paths. Once all is stopped, an edit may be the repair of a Release.
+same_files() {
+  [ -z "$all_stopped" ] || return 0
+  local found git=(git -C "$1") others=(":(exclude,literal)$3" ':(exclude).gitmodules') paths=("${@:4}")
+  paths=(${paths[@]+"${paths[@]/#/:(literal)}"})
+  "${git[@]}" cat-file -e "$2" || fail "The folder $1 lacks the commit $2, which a cluster runs. Pull git, and run \`convert\` again."
+  found=$("${git[@]}" diff --name-only --no-renames --diff-filter=a "$2" -- . "${others[@]}")
+  if [ -z "$found" ] && [ $# -gt 3 ]; then
+    found=$("${git[@]}" diff --name-only --no-renames "$2" -- "${paths[@]}" "${others[@]}" &&
+      "${git[@]}" ls-files --others --exclude-standard -- "${paths[@]}" "${others[@]}")
+  fi
+  [ -z "$found" ] || fail "$found" "These files in $1 differ from the commit $2, which a cluster runs. Make that change after the move."
+}
+
 # NAMESPACE: fails for a version of Flux that harms Releases.
 sound_flux() {
   local version
@@ -199,6 +214,7 @@ main() {
   say "Checking the clusters."
   all_stopped=yes
   check_unchanged
+  check_files
   check_flux
   names_are_free
   registries_are_free "$output/registries.yaml"
@@ -223,5 +239,6 @@ main() {
   # A repeated `apply` has no change to follow.
   solar-controller wait -n "$namespace" --timeout "$timeout" "${releases[@]}" >/dev/null ||
     fail "Not all Releases run. See \`solar-controller status\`."
+  all_confirm
   say "The Releases have taken over. Now make the edit in $output/.steps.txt, push it, and run $output/.after-edit.sh."
 }

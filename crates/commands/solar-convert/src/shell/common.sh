@@ -39,6 +39,15 @@ management() {
   kubectl ${SOLAR_CONTEXT:+--context "$SOLAR_CONTEXT"} ${SOLAR_KUBECONFIG:+--kubeconfig "$SOLAR_KUBECONFIG"} -n "$namespace" "$@"
 }
 
+# Fails unless each cluster has reported that it runs its Releases. `wait` alone excuses a cluster that is off or has no agent.
+all_confirm() {
+  local result
+  if ! result=$(solar-controller wait -n "$namespace" --timeout 0s -o json "${releases[@]}" 2>/dev/null) ||
+    [[ $result == *'"notConfirmed"'* || $result == *'"excused"'* ]]; then
+    fail "Not all clusters have reported that the Releases have taken over. \`solar-controller status\` names them. Check their agents."
+  fi
+}
+
 # ARGUMENT...: a call of kubectl that writes.
 write() {
   if [ ${#trial[@]} = 0 ]; then cluster "$@"; else cluster "$@" "${trial[@]}" >/dev/null; fi

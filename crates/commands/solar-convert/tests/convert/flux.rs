@@ -230,47 +230,57 @@ fn one_folder_stands_for_one_branch_and_another_commit_is_named() {
         objects[0]["status"]["artifact"]["revision"] = json!(format!("{branch}/{commit}"));
         objects
     };
-    let clusters = [("a", shop("main", "c0ffee")), ("b", shop("main", "0ld")), ("c", shop("next", "c0ffee"))];
+    let clusters = [("a", shop("main", "c0ffee")), ("b", shop("main", "01d")), ("c", shop("next", "c0ffee"))];
     let outcome = Outcome::of(&clusters, &[("shop/a.yaml", CONFIG_MAP)]);
     assert_eq!(outcome.spec("shop")["targetSelector"]["matchExpressions"][0]["values"], json!(["a", "b"]));
     outcome.assert_says(&[
         "git submodule add -- https://git.example.com/platform sources/platform-next",
         "--repository 'https://git.example.com/platform#next=sources/platform-next'",
-        "The cluster has the commit 0ld, but the folder . has c0ffee",
+        "The cluster has the commit 01d, but the folder . has c0ffee",
     ]);
 }
 
 #[test]
-fn an_application_stays_if_a_file_that_it_reads_differs_from_the_commit_on_its_cluster() {
-    let files = [
-        ("shop/kustomization.yaml", "resources: [../base, ../loose.yaml]"),
-        ("base/kustomization.yaml", "resources: [a.yaml]"),
-        ("base/a.yaml", CONFIG_MAP),
-        ("loose.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: b}\n"),
-    ];
-    for (changed, is_read) in [
-        ("shop/deleted.yaml", true),
-        ("base/a.yaml", true),
-        ("base/settings.env", true),
-        ("loose.yaml", true),
-        ("other/a.yaml", false),
-        ("shopping.yaml", false),
-        ("fleet/releases/shop.yaml", false),
+fn an_application_stays_if_its_checkout_differs_from_the_commit_on_its_cluster() {
+    for (commit, changed, stays) in [
+        ("ed17", "shop/a.yaml", true),
+        ("ed17", "vendor/lib", true),
+        ("ed17", ".gitmodules", false),
+        ("ed17", "fleet/releases/shop.yaml", false),
+        ("add", "shop/new/b.yaml", true),
+        ("add", "shopping.yaml", false),
     ] {
         let mut objects = cluster(&[kustomization("shop", json!({}), &[])]);
-        objects[0]["status"]["artifact"]["revision"] =
-            json!(format!("main@sha1:before-{}", changed.replace('/', "+")));
-        let outcome = Outcome::of(&[("prod", objects)], &files);
-        if is_read {
+        objects[0]["status"]["artifact"]["revision"] = json!(format!("main@sha1:{commit}"));
+        let outcome =
+            Outcome::of(&[("prod", objects)], &[("shop/a.yaml", CONFIG_MAP), (".changed", changed)]);
+        if stays {
             outcome.assert_aside(
                 "shop",
-                &format!("Your checkout differs from what its cluster runs in {changed}."),
+                &format!("Your checkout differs from what prod runs, as in {changed}."),
             );
         } else {
-            outcome.assert_says(&["1 converted"]);
-            assert!(!outcome.report.contains("the commit"), "{changed}: {}", outcome.report);
+            assert_eq!(
+                outcome.calls("check_files"),
+                [format!("same_files . {commit} fleet shop")],
+                "{changed}"
+            );
         }
     }
+}
+
+#[test]
+fn a_freeze_leaves_no_steps_and_defaults_beside_the_output_are_named() {
+    let frozen = "kind: ReleaseDefaults\nspec: {rollout: {paused: true}}\n";
+    let clusters = [("prod", cluster(&[helm_release("web", json!({}))]))];
+    let outcome = Outcome::of(&clusters, &[("fleet/defaults.yaml", frozen)]);
+    outcome.assert_says(&["There are no steps yet", "fleet/defaults.yaml pauses all rollouts"]);
+    assert!(outcome.calls("stop_all").is_empty());
+    Outcome::of(&clusters, &[("first/defaults.yaml", frozen)]).assert_says(&[
+        "Without defaults",
+        "first/defaults.yaml",
+        "$ bash",
+    ]);
 }
 
 #[test]
@@ -282,10 +292,24 @@ fn a_pin_to_the_own_checkout_is_named_because_it_ends() {
 }
 
 #[test]
-fn a_helm_release_that_fails_stays_because_flux_may_have_rolled_it_back() {
-    let status = json!({ "status": { "conditions": [{ "type": "Ready", "status": "False" }] } });
-    let failing = with(helm_release("web", json!({})), status);
-    Outcome::of(&[("prod", cluster(&[failing]))], &[]).assert_aside("web", "It is not ready");
+fn an_application_that_is_not_ready_stays_because_its_cluster_may_run_something_older() {
+    let (release, folder) = (helm_release("web", json!({})), kustomization("web", json!({}), &[]));
+    for (object, status, stays) in [
+        (&release, "True", false),
+        (&release, "Unknown", true),
+        (&release, "False", true),
+        (&folder, "Unknown", false),
+        (&folder, "False", true),
+    ] {
+        let mut object = object.clone();
+        object["status"]["conditions"] = json!([{ "type": "Ready", "status": status }]);
+        let outcome = Outcome::of(&[("prod", cluster(&[object]))], &[("web/a.yaml", CONFIG_MAP)]);
+        if stays {
+            outcome.assert_aside("web", "It is not ready");
+        } else {
+            outcome.assert_says(&["1 converted"]);
+        }
+    }
 }
 
 #[test]

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use solar_convert::{Cluster, Disk, Options, Repository, convert};
+use solar_convert::{Changes, Cluster, Disk, Options, Repository, convert};
 use solar_input::documents;
 
 const URL: &str = "https://git.example.com/platform";
@@ -41,9 +41,14 @@ impl Disk for Files {
         Some("c0ffee".to_owned())
     }
 
-    /// The checkout knows the commits `before-FILE`, since which only that file has changed. A `+` stands for a slash.
-    fn changes(&self, folder: &Path, commit: &str) -> Option<Vec<PathBuf>> {
-        Some(vec![folder.join(commit.strip_prefix("before-")?.replace('+', "/"))])
+    /// Since the commit `ed17`, the file that `.changed` names was edited, and since `add`, it was added.
+    fn changes(&self, folder: &Path, commit: &str) -> Option<Changes> {
+        let files = vec![folder.join(self.0.get(&folder.join(".changed"))?)];
+        match commit {
+            "ed17" => Some(Changes { edited: files, ..Changes::default() }),
+            "add" => Some(Changes { new: files, ..Changes::default() }),
+            _ => None,
+        }
     }
 }
 

@@ -32,8 +32,14 @@ pub fn add_checksums(files: &mut Files) {
     files.insert(INNER_PATH.to_owned(), inner.unwrap_or_default());
 }
 
-/// Undoes [`add_checksums`] in a chart without encrypted Secrets. The chart then prints the same objects, without that annotation.
+/// Undoes [`add_checksums`]. The chart then prints the same objects, without that annotation and without copies of Secrets.
 pub fn remove_checksums(files: &mut Files) {
+    if super::has_template(files, &secrets::WITH_COPIES)
+        && let Some(inner) = files.remove(INNER_PATH)
+    {
+        files.insert(secrets::INNER_PATH.to_owned(), inner);
+        files.insert(TEMPLATE_PATH.to_owned(), secrets::TEMPLATE.as_bytes().to_vec());
+    }
     if super::has_template(files, TEMPLATE)
         && let Some(inner) = files.remove(INNER_PATH)
     {
