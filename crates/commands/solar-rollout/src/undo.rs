@@ -64,7 +64,8 @@ fn destination<'a>(
     now: bool,
 ) -> Result<&'a str, String> {
     let earlier = if is_complete { state.previous.as_deref() } else { Some(&*state.stable) };
-    let id = to.or(earlier).ok_or("it has no earlier revision: revert the edit")?;
+    let id =
+        to.or(earlier.filter(|it| !it.is_empty())).ok_or("it has no earlier revision: revert the edit")?;
     if now && !rollout::was_stable(state, id) {
         return Err(format!("--now needs a revision that has been stable, and {id} is not known as one"));
     }
@@ -477,6 +478,16 @@ mod tests {
                 (found, expected) => assert_eq!(found.ok(), expected.ok()),
             }
         }
+    }
+
+    #[test]
+    fn a_first_revision_has_nothing_to_return_to() {
+        let state =
+            serde_json::from_value(json!({ "phase": "Staged", "revision": "first", "stable": "" })).unwrap();
+        assert_eq!(
+            destination(&state, false, None, true),
+            Err("it has no earlier revision: revert the edit".to_owned())
+        );
     }
 
     #[test]
