@@ -209,7 +209,7 @@ fn trim(metadata: &mut Value, status: &mut Value) {
         history.truncate(1);
     }
     if let Some(Value::Array(conditions)) = status.get_mut("conditions") {
-        conditions.retain(|it| it["status"] == "False");
+        conditions.retain(|it| it["status"] != "True");
     }
 }
 

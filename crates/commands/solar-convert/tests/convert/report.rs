@@ -21,7 +21,8 @@ fn team(team: &str, site: &str, is_aside: bool) -> Vec<Value> {
     let web = helm_release(&name("web"), json!({ "timeout": format!("{}m", site.len()) }));
     let helm = json!({ "ignoreMissingValueFiles": true, "valueFiles": [format!("/{site}/{team}.yaml")] });
     let mut shop = deployed(&format!("shop-{team}-{site}"), site, json!({ "helm": helm }));
-    shop["status"]["sync"]["revision"] = json!(name("commit"));
+    shop["status"]["sync"]["revision"] =
+        json!(format!("{:020x}{:020x}", u64::from_str_radix(team, 36).unwrap(), site.len()));
     let mut objects = vec![
         parent,
         web,
