@@ -212,6 +212,21 @@ fn the_hash_of_an_encrypted_file_restarts_pods_and_an_encrypted_secret_does_not(
 }
 
 #[test]
+fn a_chart_that_flux_has_not_taken_again_stays() {
+    let Some(repository) = Repository::new() else { return };
+    chart(&repository, "web", &deployment("", "web:1"));
+    repository.commit("Begin");
+    chart(&repository, "web", &deployment("", "web:2"));
+    repository.commit("Forget the version");
+    let mut release = helm_release("web", json!({}));
+    convert(&repository, &[release.clone()]);
+    assert_aside(&repository, "web", "edited without a new version");
+    release["spec"]["chart"]["spec"]["reconcileStrategy"] = json!("Revision");
+    fs::remove_dir_all(repository.root.join("fleet")).unwrap();
+    assert_says(&convert(&repository, &[release]), &["1 converted"]);
+}
+
+#[test]
 fn convert_and_its_first_script_both_notice_files_that_the_cluster_does_not_run() {
     let Some(repository) = Repository::new() else { return };
     repository.write("shop/a.yaml", config_map("a", "b"));

@@ -44,7 +44,7 @@ async fn one(running: &Running, query: &str) -> Value {
 fn the_port_serves_the_manual() {
     on_paused_time(|| async {
         let sim = Simulation::new();
-        assert!(text(&sim.running, "/debug/docs").await.starts_with("Start:\n  concepts "));
+        assert!(text(&sim.running, "/debug/docs").await.starts_with("Handbook:\n  concepts "));
         let contents = text(&sim.running, "/debug/docs/?format=html").await;
         assert!(contents.contains("<a href=\"/debug/docs/target\">Target</a>"), "{contents}");
         // The alerts link to this address.

@@ -317,4 +317,13 @@ impl Disk for Local {
             [diff("--diff-filter=A")?, list(&["ls-files", "--others", "--exclude-standard", "-z"])?].concat();
         Some(Changes { edited: diff("--diff-filter=a")?, new })
     }
+
+    fn has_edits_since_version(&self, folder: &Path) -> bool {
+        let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
+            return false;
+        };
+        let git = Git::at(folder);
+        let last = |path| runtime.block_on(git.ask(&["log", "-1", "--format=%H", "--", path])).ok().flatten();
+        last(".") != last("Chart.yaml")
+    }
 }

@@ -25,6 +25,10 @@ pub trait Disk {
     fn changes(&self, _folder: &Path, _commit: &str) -> Option<Changes> {
         None
     }
+    /// Returns whether the last commit that changed `folder` has left its `Chart.yaml` alone.
+    fn has_edits_since_version(&self, _folder: &Path) -> bool {
+        false
+    }
 }
 
 /// The checkout of a source.
@@ -47,11 +51,12 @@ pub(crate) struct Checkouts<'a> {
     options: &'a Options,
     revisions: Revisions,
     scans: RefCell<Scans>,
+    edited: RefCell<BTreeMap<PathBuf, bool>>,
 }
 
 impl<'a> Checkouts<'a> {
     pub fn new(disk: &'a dyn Disk, options: &'a Options, revisions: Revisions) -> Self {
-        Self { disk, options, revisions, scans: RefCell::default() }
+        Self { disk, options, revisions, scans: RefCell::default(), edited: RefCell::default() }
     }
 
     /// Returns the checkout of `url` at `revision`. `running` is the commit that the cluster has, or empty.
@@ -137,6 +142,15 @@ impl<'a> Checkouts<'a> {
         let mut scans = self.scans.borrow_mut();
         let scan = scans.entry((folder.to_owned(), reader, components.to_vec()));
         Rc::clone(scan.or_insert_with(|| Rc::new(scan::read(self.disk, root, folder, reader, components))))
+    }
+
+    /// Like [`Disk::has_edits_since_version`], but asks once for all clusters.
+    pub fn has_edits_since_version(&self, folder: &Path) -> bool {
+        *self
+            .edited
+            .borrow_mut()
+            .entry(folder.to_owned())
+            .or_insert_with(|| self.disk.has_edits_since_version(folder))
     }
 
     pub fn show(&self, path: &Path) -> String {

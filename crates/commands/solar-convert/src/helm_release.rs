@@ -176,6 +176,12 @@ fn from_template(
     }
     if chart["reconcileStrategy"] != "Revision" {
         application.note("Flux has only taken the chart's folder when its version changed. The Release delivers every edit, also earlier ones");
+        if checkouts.has_edits_since_version(&folder) {
+            application.has_other_commit = true;
+            application.set_aside(
+                "Its chart was edited without a new version, so the cluster may run it without these edits. Raise the version first",
+            );
+        }
     }
     let scan = checkouts.scan(&root, &folder, Reader::Chart, &[]);
     if scan.has(Sign::SourceIgnore) {
