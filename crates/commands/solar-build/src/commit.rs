@@ -35,6 +35,10 @@ fn real(path: &Path) -> PathBuf {
     existing.next().map_or_else(|| path.clone(), |(start, rest)| root::join(&start, rest))
 }
 
+fn unwritable(error: impl std::error::Error) -> String {
+    format!("a temporary folder cannot be written: {error}")
+}
+
 impl Commit {
     /// Copies the commit `revision` of the checkout in which `path` lies, or lay.
     ///
@@ -64,7 +68,6 @@ impl Commit {
                 .ask(git.run(&["rev-list", "-1", &hash, "^HEAD", "--"]))
                 .is_ok_and(|it| !it.is_empty());
 
-        let unwritable = |error: std::io::Error| format!("a temporary folder cannot be written: {error}");
         let folder = tempfile::Builder::new().prefix("solar-plan-").tempdir().map_err(unwritable)?;
         let start = folder.path().canonicalize().map_err(unwritable)?;
         let (copy, mut absent) = (start.join("files"), BTreeSet::new());
@@ -93,6 +96,17 @@ impl Commit {
             .filter(|it| is_deleted(&it.path) && it.content().has_own_kinds && !defaults::is_in(it))
             .map(|it| it.path)
             .collect()
+    }
+
+    /// Keeps only the last value of each key that one of the controller's objects repeats in the copy.
+    pub fn drop_repeated_keys(&self) -> Result<(), String> {
+        let all = Sources::list(std::slice::from_ref(&self.copy), true)?.files;
+        // A link may lead out of the copy.
+        for path in all.iter().map(|it| &it.path).filter(|it| !it.is_symlink()) {
+            let text = solar_input::text(path).ok().and_then(|it| solar_input::without_repeated_keys(&it));
+            text.map_or(Ok(()), |it| std::fs::write(path, it)).map_err(unwritable)?;
+        }
+        Ok(())
     }
 
     /// Returns `message` without the temporary folder in its paths.

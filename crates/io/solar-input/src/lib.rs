@@ -59,7 +59,7 @@ fn read(text: &str, joined: Joined) -> Result<Vec<Value>, ParseError> {
     let is_json = text.trim_start().starts_with('{');
     let json: Option<Result<Vec<Value>, _>> =
         is_json.then(|| serde_json::Deserializer::from_str(text).into_iter().collect());
-    if matches!(json, Some(Ok(_))) && joined != Joined::LastWins && text.contains(repeated::OWN_GROUP) {
+    if matches!(json, Some(Ok(_))) && joined.checks_own_kinds() && text.contains(repeated::OWN_GROUP) {
         repeated::check_json(text)?;
     }
     let mut documents = json.and_then(Result::ok).map_or_else(|| yaml::documents(text, joined), Ok)?;
@@ -88,6 +88,15 @@ pub fn objects(text: &str) -> Result<Vec<Value>, String> {
 pub fn written_objects(text: &str) -> Result<Vec<Value>, String> {
     filters::check(text.as_bytes())?;
     read(text, Joined::Refused).map(flattened).map_err(sentence)
+}
+
+/// Returns `text` with only the last value of each key, if [`written_objects`] refuses it for nothing but a repeated key.
+pub fn without_repeated_keys(text: &str) -> Option<String> {
+    if !text.contains(repeated::OWN_GROUP) || read(text, Joined::Refused).is_ok() {
+        return None;
+    }
+    let documents = read(text, Joined::RefusedAlone).ok()?;
+    Some(documents.iter().filter(|it| !it.is_null()).map(Value::to_string).collect::<Vec<_>>().join("\n"))
 }
 
 /// Like [`written_objects`], but refuses any key that a map has twice with different values.

@@ -102,7 +102,11 @@ mod tests {
                 error.replace("is neither YAML nor JSON: ", "").replace(" is set twice: join the two", "");
             assert_eq!(short, expected, "{text}");
             assert_eq!(crate::check_separators(&text).is_ok(), expected.is_empty(), "{text}");
+            let read = crate::without_repeated_keys(&text).map(|it| crate::written_objects(&it).unwrap());
+            assert_eq!(read, crate::objects(&text).ok().filter(|_| !expected.is_empty()), "{text}");
             assert!(crate::objects(&text).is_ok());
         }
+        let joined = "apiVersion: solar.opendefense.cloud/v1alpha1\nkind: Release\nkind: Target";
+        assert_eq!(crate::without_repeated_keys(joined), None);
     }
 }

@@ -21,9 +21,18 @@ pub(super) enum Joined {
     /// The second replaces the first, as for kubectl and Helm.
     #[default]
     LastWins,
+    /// They are refused, and nothing else is.
+    RefusedAlone,
+    /// A key that one of the controller's objects has twice is refused, too.
     Refused,
     /// Any other key that a map has twice is refused, too.
     RefusedAnywhere,
+}
+
+impl Joined {
+    pub fn checks_own_kinds(self) -> bool {
+        matches!(self, Self::Refused | Self::RefusedAnywhere)
+    }
 }
 
 /// Returns the documents that are not empty. An error never quotes the text, which may be a Secret.
@@ -77,7 +86,7 @@ impl Reader {
     /// The last entry for a key wins, even if it comes from `<<`.
     fn mapping(&mut self, node: &Node, depth: usize) -> Result<Map<String, Value>, ParseError> {
         let (mut fields, mut identity) = (Map::new(), Map::new());
-        if self.joined != Joined::LastWins {
+        if self.joined.checks_own_kinds() {
             self.maps.open();
         }
         for (key, value) in node.pairs() {
@@ -86,7 +95,7 @@ impl Reader {
                 let name = name.ok_or_else(|| error(key, "a key must be text: put it in quotes"))?;
                 let value = self.value(value, depth)?;
                 let identifies = depth == 1 && ["kind", "metadata"].contains(&&*name);
-                if (self.joined == Joined::RefusedAnywhere || self.joined == Joined::Refused && identifies)
+                if (self.joined == Joined::RefusedAnywhere || self.joined != Joined::LastWins && identifies)
                     && identity.insert(name.clone(), value.clone()).is_some_and(|first| first != value)
                 {
                     let remedy =

@@ -71,7 +71,7 @@ impl States {
             live.extend(objects.map_err(|why| vec![format!("--targets: {why}")])?);
         }
         let Earlier { outcome: mut old, mut warnings, mut doubts } = match request.from_git {
-            Some(revision) => of_commit(request, revision, cancel)?,
+            Some(revision) => of_commit(request, revision, RepeatedKeys::Refused, cancel)?,
             None => Earlier { outcome: of_files(request, cancel)?, warnings: Vec::new(), doubts: Vec::new() },
         };
         let paths: Vec<_> =
@@ -85,15 +85,21 @@ impl States {
 
         // The change may be the correction. A state that cannot be built was never applied.
         if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
-            let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}"));
-            let mut tried =
-                parents.map_while(|parent| Some((of_commit(request, &parent, cancel).ok()?, parent)));
-            if let Some((earlier, parent)) = tried.find(|(it, _)| it.outcome.objects.is_ok()) {
+            let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}")).map_while(|parent| {
+                Some((
+                    of_commit(request, &parent, RepeatedKeys::Refused, cancel).ok()?,
+                    format!("starts from {parent}"),
+                ))
+            });
+            // But kubectl and earlier releases apply a repeated key, so all recent commits may have one.
+            let as_applied = std::iter::once_with(|| {
+                let earlier = of_commit(request, revision, RepeatedKeys::LastWins, cancel).ok()?;
+                Some((earlier, "takes the last value of each repeated key".to_owned()))
+            });
+            let mut tried = parents.chain(as_applied.flatten());
+            if let Some((earlier, how)) = tried.find(|(it, _)| it.outcome.objects.is_ok()) {
                 doubts = earlier.doubts;
-                doubts.push(format!(
-                    "{revision} cannot be built, so this plan starts from {parent}: {}",
-                    errors[0]
-                ));
+                doubts.push(format!("{revision} cannot be built, so this plan {how}: {}", errors[0]));
                 old = earlier.outcome;
             }
         }
@@ -120,10 +126,17 @@ fn of_files(request: &Request<'_>, cancel: &CancellationToken) -> Result<BuildRe
     Ok(build(request, request.from, Place { root: Some(Path::new("/")), ..Place::default() }, cancel))
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RepeatedKeys {
+    Refused,
+    LastWins,
+}
+
 /// Builds the paths of `-f` as they were at `revision`.
 fn of_commit(
     request: &Request<'_>,
     revision: &str,
+    keys: RepeatedKeys,
     cancel: &CancellationToken,
 ) -> Result<Earlier, Vec<String>> {
     let (mut warnings, mut doubts) = (Vec::new(), Vec::new());
@@ -135,6 +148,9 @@ fn of_commit(
     }
     let commit =
         Commit::copy(revision, &request.files[0], request.folders.timeout, cancel).map_err(failed)?;
+    if keys == RepeatedKeys::LastWins {
+        commit.drop_repeated_keys().map_err(failed)?;
+    }
     if commit.is_ahead {
         warnings.push(format!(
             "{revision} has commits that this checkout lacks, and the plan shows them as undone: merge it first, or compare \
