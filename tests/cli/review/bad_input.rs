@@ -64,8 +64,7 @@ fn a_commit_or_a_path_that_cannot_be_read_has_its_own_message() {
 fn the_correction_of_a_repeated_key_is_compared_with_the_value_that_was_applied() {
     let Some(repository) = edited() else { return };
     let release = |values: &str| {
-        let start =
-            "apiVersion: solar.opendefense.cloud/v1alpha1\nkind: Release\nmetadata: {name: web}\nspec:\n";
+        let start = "apiVersion: solar.opendefense.cloud/v1alpha1\nkind: Release\nmetadata: {name: web, namespace: fleet}\nspec:\n";
         repository.write(
             "fleet/web.yaml",
             format!("{start}  chart: {{url: 'file://../app'}}\n  targetSelector: {{}}\n{values}"),
@@ -74,7 +73,7 @@ fn the_correction_of_a_repeated_key_is_compared_with_the_value_that_was_applied(
     release("  values: {lost: one}\n  values: {kept: two}\n");
     repository.commit("Repeat a key");
     let alone = repository.git(&["commit-tree", "-m", "Alone", "HEAD^{tree}"]);
-    let flags = format!("--from-git {alone} -R -f fleet");
+    let flags = format!("--from-git {alone} -R -f fleet --fail-on doubt");
     Ran::of(&mut plan_command(&repository, &flags)).is(2, &["`values` is set twice"]);
 
     release("  values: {lost: one, kept: two}\n");

@@ -85,22 +85,23 @@ impl States {
 
         // The change may be the correction. A state that cannot be built was never applied.
         if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
-            let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}")).map_while(|parent| {
-                Some((
-                    of_commit(request, &parent, RepeatedKeys::Refused, cancel).ok()?,
-                    format!("starts from {parent}"),
-                ))
+            let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}"));
+            let mut tried = parents.map_while(|parent| {
+                Some((of_commit(request, &parent, RepeatedKeys::Refused, cancel).ok()?, parent))
             });
-            // But kubectl and earlier releases apply a repeated key, so all recent commits may have one.
-            let as_applied = std::iter::once_with(|| {
-                let earlier = of_commit(request, revision, RepeatedKeys::LastWins, cancel).ok()?;
-                Some((earlier, "takes the last value of each repeated key".to_owned()))
-            });
-            let mut tried = parents.chain(as_applied.flatten());
-            if let Some((earlier, how)) = tried.find(|(it, _)| it.outcome.objects.is_ok()) {
+            let sentence =
+                |how: &str| format!("{revision} cannot be built, so this plan {how}: {}", errors[0]);
+            if let Some((earlier, parent)) = tried.find(|(it, _)| it.outcome.objects.is_ok()) {
                 doubts = earlier.doubts;
-                doubts.push(format!("{revision} cannot be built, so this plan {how}: {}", errors[0]));
+                doubts.push(sentence(&format!("starts from {parent}")));
                 old = earlier.outcome;
+            } else {
+                // But kubectl and earlier releases apply a repeated key, so all recent commits may have one.
+                let earlier = of_commit(request, revision, RepeatedKeys::LastWins, cancel)?;
+                if earlier.outcome.objects.is_ok() {
+                    warnings.push(sentence("takes the last value of each repeated key"));
+                    (doubts, old) = (earlier.doubts, earlier.outcome);
+                }
             }
         }
         let old = old.objects.map_err(|errors| {
