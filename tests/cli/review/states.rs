@@ -396,6 +396,19 @@ fn a_deleted_release_with_a_mark_against_pruning_stays() {
 }
 
 #[test]
+fn the_committed_output_of_build_hides_no_uninstall() {
+    let Some(repository) = with_web(json!({})) else { return };
+    let built = "# Written by `solar-controller build`. Edit its sources instead.\n\
+                 apiVersion: solar.opendefense.cloud/v1alpha1\nkind: Release\nmetadata: {name: web, namespace: fleet}\n";
+    repository.write("rendered/fleet_release_web.yaml", built);
+    repository.commit("Build");
+    for edit in ["mkdir archive && git mv fleet/web.yaml archive", "git rm -f archive/web.yaml"] {
+        repository.output("sh", &["-c", edit]);
+        plan(&repository, "--fail-on uninstall").is(1, &["3 to UNINSTALL"]);
+    }
+}
+
+#[test]
 fn a_release_whose_manifest_moves_out_of_the_paths_stays() {
     let Some(repository) = with_web(json!({})) else { return };
     let run = || plan(&repository, "--fail-on uninstall");

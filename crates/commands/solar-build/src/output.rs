@@ -15,7 +15,7 @@ use crate::built::Object;
 const MARK: &str = "# Written by `solar-controller build`. Edit its sources instead.\n";
 
 /// Returns whether `text` is a file that `build` has written.
-pub(crate) fn is_own(text: &str) -> bool {
+pub fn is_own(text: &str) -> bool {
     text.starts_with(MARK.trim_end())
 }
 

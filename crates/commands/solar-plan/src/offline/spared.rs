@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
-use solar_build::{Object, Reads, is_manifest, mark_against_pruning};
+use solar_build::{Object, Reads, is_manifest, mark_against_pruning, output};
 use solar_explain::escape;
 use solar_process::git::{self, Git};
 
@@ -13,6 +13,8 @@ use crate::folders::name_of;
 /// Returns the manifests in tracked files that the build has not `read`. Untracked files do not count, because `apply` only searches
 /// the commit. A manifest without a namespace may be a namesake, and one with a UID is an export. So these only count if their file
 /// has changed since `revision`. If git fails, the plan shows a move as a deletion.
+///
+/// What `build` has written is for another tool, which deletes an object wherever its source has gone. So none of those counts.
 pub(super) fn elsewhere(revision: &str, path: &Path, read: &Reads) -> Option<Vec<Object>> {
     let top = git::top(&std::path::absolute(path).ok()?.ancestors().find_map(|it| it.canonicalize().ok())?)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
@@ -22,17 +24,25 @@ pub(super) fn elsewhere(revision: &str, path: &Path, read: &Reads) -> Option<Vec
         .map(|it| runtime.block_on(Git::at(&top).ask(it)).ok().flatten().unwrap_or_default());
     let changed: BTreeSet<_> = changed.split('\0').collect();
     let is_certain = |it: &Value| it["metadata"]["namespace"].is_string() && it["metadata"]["uid"].is_null();
-    let mut objects = Vec::new();
+    let (mut objects, mut built) = (Vec::new(), Vec::new());
     for file in
         (&changed | &with_own_kinds.split('\0').collect()).into_iter().filter(|it| is_manifest(Path::new(it)))
     {
         let path = top.join(file);
         if !path.is_symlink() && !read.files.contains(&path) {
-            let values = solar_input::text(&path).ok().and_then(|it| solar_input::objects(&it).ok());
+            let text = solar_input::text(&path).unwrap_or_default();
+            let values = solar_input::objects(&text);
+            if output::is_own(&text) && !changed.contains(file) {
+                built.extend(values.into_iter().flatten());
+                continue;
+            }
             let values = values.into_iter().flatten().filter(|it| changed.contains(file) || is_certain(it));
             objects.extend(values.map(|value| Object { file: file.to_owned(), value, chart: None }));
         }
     }
+    let key = |it: &Value| format!("{} {}", it["kind"], it["metadata"]["name"]);
+    let built: BTreeSet<_> = built.iter().map(key).collect();
+    objects.retain(|it| !built.contains(&key(&it.value)));
     Some(objects)
 }
 
@@ -54,7 +64,7 @@ pub(super) fn keep(
             .iter()
             .find(|it| group(&it.value) == group(&object.value) && key(it, &name.namespace) == *own);
         let why = match (moved, mark_against_pruning(&object.value)) {
-            (Some(it), _) => format!("{} still has its manifest", it.file),
+            (Some(it), _) => format!("{} still has its manifest. Another tool would delete it", it.file),
             (None, Some(mark)) => format!("it has {mark}"),
             (None, None) => continue,
         };
