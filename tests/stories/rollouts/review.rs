@@ -88,6 +88,23 @@ fn a_label_is_only_renamed_in_two_commits_or_with_the_flag() {
 }
 
 #[test]
+fn an_undo_does_not_return_to_a_label_that_is_gone() {
+    on_paused_time(|| async {
+        let mut git = with_override().await;
+        git.spec("web", stages(json!({}), json!({}))).spec("web", seven_for("tier"));
+        git.edit("r-1", &labels(&json!({ "tier": "live" }))).merge(0, "").await;
+        git.edit("r-1", &labels(&json!({ "env": null }))).merge(0, "").await;
+        let refusal = command(&git.sim, &["undo", "--now"]).await.unwrap_err();
+        has(&refusal, &["fleet/r-1 would lose its values", "--to-revision"]);
+
+        git.edit("r-1", &labels(&json!({ "env": "live" }))).merge(0, "").await;
+        command(&git.sim, &["undo", "--now"]).await.unwrap();
+        pass(Duration::from_mins(2)).await;
+        assert_eq!(counts(&git.sim), [1, 7]);
+    });
+}
+
+#[test]
 fn userdata_and_new_targets_must_fit_the_running_revision_too() {
     on_paused_time(|| async {
         let mut git = with_override().await;
@@ -193,6 +210,17 @@ fn other_pull_settings_are_a_danger_for_a_registry_in_use() {
             assert_eq!(said.contains("DANGER"), expected.is_some(), "{said}");
             has(&said, expected.as_slice());
         }
+
+        git.files.insert("next".into(), registry("fleet", "next", "push"));
+        for name in TWO {
+            git.spec(name, json!({ "renderRegistryRef": { "name": "next" } }));
+        }
+        git.files.retain(|_, it| it["kind"] != "RegistryBinding" && it["metadata"]["name"] != "charts");
+        git.spec("next", json!({ "targetPullSecretName": "other" }));
+        has(
+            &text(&git).await,
+            &["DANGER", "Registry fleet/next changes targetPullSecretName from pull to other"],
+        );
     });
 }
 

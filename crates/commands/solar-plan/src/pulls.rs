@@ -12,7 +12,12 @@ use solar_core::store::table::IndexKey;
 use solar_explain::escape;
 
 /// The pull settings of the Registries that are in use.
-pub(super) struct Pulls(BTreeMap<ObjectName, Option<PullAccess>>);
+pub(super) struct Pulls(BTreeMap<ObjectName, Pull>);
+
+struct Pull {
+    address: String,
+    access: Option<PullAccess>,
+}
 
 /// Returns whether `registry` serves the `spec.chart` of a bound Release.
 fn serves_chart(cache: &Cache, registry: &CachedRegistry) -> bool {
@@ -32,13 +37,17 @@ impl Pulls {
         let named: BTreeSet<_> = cache.targets.iter().map(|it| &it.registry).chain(bound).collect();
         let used =
             cache.registries.iter().filter(|it| named.contains(&it.meta.name) || serves_chart(cache, it));
-        Self(used.map(|it| (it.meta.name.clone(), it.pull.clone())).collect())
+        let pull = |it: &CachedRegistry| Pull { address: it.hostname.to_string(), access: it.pull.clone() };
+        Self(used.map(|it| (it.meta.name.clone(), pull(it))).collect())
     }
 
-    /// Returns a danger for each Registry that stays in use, and has other settings `later`.
+    /// Returns a danger for each Registry that has other settings `later`, under its own name or a new one.
     pub fn dangers(&self, later: &Self) -> Vec<String> {
-        let danger = |(name, old): (&ObjectName, &Option<PullAccess>)| {
-            let new = later.0.get(name).filter(|new| *new != old)?;
+        let danger = |(name, Pull { address, access: old }): (&ObjectName, &Pull)| {
+            let mut added = later.0.iter().filter(|it| !self.0.contains_key(it.0));
+            let renamed = || added.find(|it| it.0.namespace == name.namespace && it.1.address == *address);
+            let (name, new) = later.0.get_key_value(name).or_else(renamed)?;
+            let new = Some(&new.access).filter(|new| *new != old)?;
             let [before, after] =
                 [old, new].map(|it| it.as_ref().map_or_else(|| "none".to_owned(), ToString::to_string));
             let [old_secret, new_secret] = [old, new].map(|it| it.as_ref().and_then(|it| it.secret.as_ref()));

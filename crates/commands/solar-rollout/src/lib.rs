@@ -8,6 +8,7 @@ pub mod diff;
 mod expedite;
 mod order;
 mod range;
+mod relabelled;
 mod revisions;
 mod skip;
 mod undo;

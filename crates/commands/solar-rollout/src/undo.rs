@@ -246,6 +246,7 @@ impl Subject<'_> {
             }
         };
         let last = rollout::CachedRollout::of(&self.release).and_then(|it| it.request);
+        let is_named = to.is_some();
         let to = match to {
             None => undo_under_way(state, last.as_ref(), now)
                 .and_then(
@@ -288,6 +289,9 @@ impl Subject<'_> {
             withdraws && (spec.chart.is_some() || manager.is_some()) || has_other_version || replaces_stable;
         if spec == self.release.spec && !has_effect {
             return self.without_change(id, to.is_some());
+        }
+        if !is_named && id != state.stable {
+            self.check_labels(id, &revision.overrides).await?;
         }
         let keeps_spec = spec == self.release.spec;
         if undone != id {
