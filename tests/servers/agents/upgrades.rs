@@ -118,8 +118,9 @@ fn the_chart_of_the_agent_keeps_the_mirror_and_the_memory_limit_of_a_cluster() {
         ("a.test/solar:2", "", ["site.test:5000/hub/solar:2", "1Gi"]),
         ("b.test/solar:3@sha256:ab", "", ["site.test:5000/hub/solar:3@sha256:ab", "1Gi"]),
         ("b.test/solar:4", ",keepMirror=false,resources.limits.memory=2Gi", ["b.test/solar:4", "2Gi"]),
-        // A cluster without a mirror follows the chart to another registry.
-        ("c.test/team/solar:4", "", ["c.test/team/solar:4", "2Gi"]),
+        ("b.test/solar:4", ",resources.limits.memory=3Gi", ["b.test/solar:4", "3Gi"]),
+        // A cluster without a mirror follows the chart to another registry. A revert gives it its own limit back.
+        ("c.test/team/solar:4", "", ["c.test/team/solar:4", "1Gi"]),
     ] {
         assert_says(
             solar(&format!("agent-release --agent-image {image} --output-dir agent")),

@@ -37,10 +37,11 @@ reads these from the cluster.
 {{- $image := .Values.image }}
 {{- $resources := dict }}
 {{- $lastImage := dig "metadata" "annotations" "solar.opendefense.cloud/chart-image" "" $running }}
+{{- $replaced := dig "metadata" "annotations" "solar.opendefense.cloud/own-resources" "" $running }}
 {{- range dig "spec" "template" "spec" "containers" list $running }}
 {{- $readOnly = or $readOnly (has "--read-only" (.args | default list)) }}
 {{- if eq .name "agent" }}
-{{- $resources = .resources }}
+{{- $resources = ternary .resources (fromJson $replaced) (empty $replaced) }}
 {{- /* An image from a place that this chart has not named is from a mirror, so only its tag and its digest change. */}}
 {{- if and $.Values.keepMirror (not (has (dir .image) (list "." (dir $image) (dir $lastImage)))) }}
 {{- $image = print (regexReplaceAll "[:@][^/]*$" .image "") (regexFind "[:@][^/]*$" $image) }}
@@ -48,9 +49,13 @@ reads these from the cluster.
 {{- end }}
 {{- end }}
 "#;
-/// Lets the next upgrade tell the chart's own registry from a cluster's mirror.
-const CHART_IMAGE: &str =
-    "\n  annotations:\n    solar.opendefense.cloud/chart-image: {{ .Values.image | quote }}";
+/// They let the next upgrade tell the chart's own registry from a cluster's mirror, and give a cluster its resources back.
+const ANNOTATIONS: &str = "
+  annotations:
+    solar.opendefense.cloud/chart-image: {{ .Values.image | quote }}
+    {{- if .Values.resources }}
+    solar.opendefense.cloud/own-resources: {{ $resources | default dict | toJson | quote }}
+    {{- end }}";
 /// The resources of a new agent.
 const RESOURCES: &str = "{requests: {cpu: 10m, memory: 24Mi}, limits: {memory: 128Mi}}";
 /// The field `imagePullSecrets` of the chart's template, which is printed even if the list is empty. If the field left the chart,
@@ -113,7 +118,7 @@ pub(super) fn chart_template() -> String {
             "{{ end }}",
         ]
         .concat(),
-        more_metadata: CHART_IMAGE,
+        more_metadata: ANNOTATIONS,
         pull_policy: "IfNotPresent",
         patch_rules: &when("not $readOnly", PATCH_RULES),
         more_flags: &when("$readOnly", READ_ONLY_FLAG),
