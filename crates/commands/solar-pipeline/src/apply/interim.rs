@@ -141,7 +141,8 @@ impl Stored {
 pub(super) async fn refusals(client: &Client, edits: &[Edit<'_>]) -> Vec<String> {
     match Box::pin(dangers(client, edits)).await {
         Ok(all) => {
-            all.iter().map(|it| format!("{it}. To apply it as it is, add --allow-mixed-state")).collect()
+            all.iter().map(|it| format!("{it}. If they are two commits already, first run the job of the earlier one. To apply it as it is, add \
+                 --allow-mixed-state")).collect()
         }
         Err(why) => vec![why],
     }

@@ -28,7 +28,7 @@ pub(super) fn mistakes(job: &Job<'_>, manifests: &[Manifest], survey: &Survey) -
         errors.extend(overlooked.iter().find(|it| is_it(&it.value)).map(|it| {
             format!(
                 "{}: {key} would be pruned, because this file is not read: a subfolder needs -R, and the name must end in .yaml, \
-                 .yml or .json. To prune it, delete the file",
+                 .yml or .json. To prune it, delete the file. If it has moved to another set, apply that set with --take-over",
                 it.file
             )
         }));

@@ -69,6 +69,8 @@ fn binds(Manifest { kind, object, .. }: &Manifest) -> bool {
 
 /// Adds the deleted objects of other API groups to `report`, because a pipeline prunes them, too.
 pub(super) fn other_kinds(old: &[Object], new: &[Object], namespace: &str, report: &mut Report) {
+    // The files do not say which tool applies them.
+    const UNLESS_APPLY: &str = ", if kubectl, Flux or Argo CD prunes it. `apply` keeps it";
     let [old, new] = [old, new].map(|objects| {
         let others = objects.iter().filter(|it| check::own_kind(&it.value) == Ok(None));
         let key =
@@ -79,13 +81,14 @@ pub(super) fn other_kinds(old: &[Object], new: &[Object], namespace: &str, repor
         if kind == "Namespace" {
             report.likely.push(FailOn::Uninstall);
             report.doubts.push(escape::line(&format!(
-                "Namespace {} is deleted from the management cluster, with all Releases and Targets in it",
+                "Namespace {} is deleted from the management cluster, with all Releases and Targets in it{UNLESS_APPLY}",
                 name.name
             )));
         } else {
+            let unless = if kind == "CustomResourceDefinition" { UNLESS_APPLY } else { "" };
             report
                 .warnings
-                .push(escape::line(&format!("{kind} {name} is deleted from the management cluster")));
+                .push(escape::line(&format!("{kind} {name} is deleted from the management cluster{unless}")));
         }
     }
 }
