@@ -42,7 +42,13 @@ impl ChartVersion {
         let chart = status.chart.as_ref().filter(|it| it.range == range);
         let order = chart.and_then(|it| Some(parsed(&it.version)?.cmp(&parsed(wanted)?)));
         if order.is_some_and(std::cmp::Ordering::is_eq) {
-            return Arrival::Chosen;
+            // The job may have pushed the other content. It is awaited, because the condition outlasts `accept-content` for a moment.
+            let own = format!(" version {} now", chart.map_or("", |it| &it.version));
+            let moved = status
+                .conditions
+                .iter()
+                .find(|it| it.reason == following::TAG_MOVED && it.message.contains(&own));
+            return moved.map_or(Arrival::Chosen, |it| Arrival::Awaited(it.message.clone()));
         }
         if Range::parse(range).is_ok_and(|it| it.candidates([wanted]).is_empty()) {
             return Arrival::Excluded(format!(
@@ -81,6 +87,28 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_version_that_was_pushed_again_is_awaited_until_its_content_is_accepted() {
+        for (moved, is_chosen) in [("1.1.0", false), ("1.2.0", true)] {
+            let message = format!("The repository has other content for version {moved} now");
+            let conditions = json!([{
+                "type": "Following", "status": "False", "reason": "TagMoved", "message": message,
+                "lastTransitionTime": "2026-01-01T00:00:00Z",
+            }]);
+            let status = ReleaseStatus {
+                chart: Some(ChartStatus {
+                    range: "1.x".into(),
+                    version: "1.1.0".into(),
+                    ..ChartStatus::default()
+                }),
+                conditions: serde_json::from_value(conditions).unwrap(),
+                ..ReleaseStatus::default()
+            };
+            let expected = if is_chosen { Arrival::Chosen } else { Arrival::Awaited(message) };
+            assert_eq!(ChartVersion("1.1.0".into()).arrival(Some("1.x"), &status), expected);
+        }
+    }
 
     #[test]
     fn only_the_version_itself_ends_the_wait() {

@@ -183,7 +183,8 @@ impl Subject<'_> {
             [only] => Ok(only.id().to_owned()),
             [] => self.restored_by(given, &all).await.ok_or_else(|| {
                 format!(
-                    "Release {name} has no revision from commit {given}, or not yet. Its revisions:{}",
+                    "Release {name} has no revision from commit {given}, or not yet. A commit that has left it alone, or was overtaken, \
+                     has none. Its revisions:{}",
                     listed(&Vec::from_iter(&all))
                 )
             }),

@@ -3,7 +3,7 @@
 //! This is no parser: the server judges the syntax, and other servers have their own additions to it.
 
 /// The functions that return the values of their argument, or a summary of them, and so hide what a comparison has dropped.
-const SUMMARIES: [&str; 7] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc"];
+const SUMMARIES: [&str; 9] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc", "topk", "bottomk"];
 const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
 /// The most parentheses that are looked into.
 const MAX_DEPTH: usize = 64;
@@ -161,6 +161,8 @@ mod tests {
             ("(a >= 0) < bool 0.5", compares),
             ("a < bool 1 and on () requests > 10", compares),
             ("min(ready == 1)", filters),
+            ("topk(1, ready == 1)", filters),
+            ("topk(1, errors)", measures),
             ("max by (pod) (errors < 1)", filters),
             ("sum(errors < 1) without (pod)", filters),
             ("min(ready == bool 1)", measures),

@@ -40,8 +40,9 @@ impl Bounds {
         if !self.are_given() {
             return (value == 0.0 || value == 1.0).then_some(value == 1.0);
         }
-        (!value.is_nan())
-            .then(|| self.below.is_none_or(|it| value < it) && self.above.is_none_or(|it| value > it))
+        let is_within = self.below.is_none_or(|it| value < it) && self.above.is_none_or(|it| value > it);
+        // A division by zero proves no success.
+        (value.is_finite() || value.is_infinite() && !is_within).then_some(is_within)
     }
 
     fn words(self) -> String {
@@ -217,6 +218,7 @@ mod tests {
             ),
             ("1", None, Some(0.5), "Failed"),
             ("+Inf", None, Some(0.5), "Failed"),
+            ("+Inf", Some(0.5), None, "Wait"),
             ("NaN", None, Some(0.5), "Wait"),
             ("NaN", Some(0.5), None, "Wait"),
             ("0.1 NaN", None, Some(0.5), "Wait"),

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_api::{
-    CheckReference, CheckResult, Release, ReleaseStatus, RolloutPhase, RolloutStatus, StagePhase,
+    CheckReference, CheckResult, Release, ReleaseStatus, RolloutPhase, RolloutStatus, StagePhase, StageStatus,
 };
 use solar_core::delivery::reasons::{DeliverableReason, Need, VersionReason};
 use solar_core::release::CachedRelease;
@@ -77,14 +77,29 @@ fn current<'a>(release: &'a Release, revision: &str) -> Result<(&'a ReleaseStatu
     }
 }
 
+/// Returns the stages before `stage`.
+fn before<'a>(state: &'a RolloutStatus, stage: &str) -> &'a [StageStatus] {
+    let at = state.stages.iter().position(|it| it.name == stage);
+    // Without listed stages, the only one has another name in checks.
+    &state.stages[..at.unwrap_or(state.stages.len().saturating_sub(1))]
+}
+
 /// Returns whether all stages with Targets before `stage` have passed. The status also lists the checks of later stages as open.
 fn has_reached(state: &RolloutStatus, stage: &str) -> bool {
     let has_passed =
         |name: &str| state.records.iter().any(|it| it.name == name && it.phase == StagePhase::Passed);
-    let at = state.stages.iter().position(|it| it.name == stage);
-    // Without listed stages, the only one has another name in checks.
-    let earlier = &state.stages[..at.unwrap_or(state.stages.len().saturating_sub(1))];
-    earlier.iter().all(|it| it.total == 0 || has_passed(&it.name))
+    before(state, stage).iter().all(|it| it.total == 0 || has_passed(&it.name))
+}
+
+/// Returns whether the stages before `stage` were all empty or skipped. A check of the first stage is meant to run before any Target.
+fn is_untried(state: &RolloutStatus, stage: &str) -> bool {
+    let was_skipped = |stage: &StageStatus| {
+        stage.done == 0
+            && stage.changed() > 0
+            && state.records.iter().any(|it| it.name == stage.name && it.unproven)
+    };
+    let earlier = before(state, stage);
+    !earlier.is_empty() && earlier.iter().all(|it| it.total == 0 || was_skipped(it))
 }
 
 /// Returns whether anything suggests that the Release has the `wanted` check, so that its name is no typo.
@@ -148,6 +163,13 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<Turn, Ha
             let CheckReference { name, revision, .. } = only;
             return stop(format!(
                 "revision {revision} has failed the check {name}: to test it again, add --revision {revision}"
+            ));
+        }
+        [only] if staged.is_some_and(|it| is_untried(it, &only.stage)) => {
+            let CheckReference { revision, stage, .. } = only;
+            return stop(format!(
+                "no Target runs revision {revision}, because the stages before {stage} are empty or were skipped. So a test would \
+                 judge the earlier revision. To go on without a test, record the result with --revision {revision} --pass"
             ));
         }
         [only] => return Ok(Turn { check: (*only).clone(), attempt: attempt(status, only) }),
@@ -257,6 +279,10 @@ mod tests {
                 ("hold", reason) => push(&mut status["conditions"], condition("Deliverable", reason)),
                 (field @ ("revision" | "next"), id) => status["rollout"][field] = id.into(),
                 ("no-eu", _) => status["rollout"]["stages"][1]["total"] = 0.into(),
+                ("no-canary", _) => status["rollout"]["stages"][0]["total"] = 0.into(),
+                ("skipped", _) => status["rollout"]["records"][0]["unproven"] = true.into(),
+                ("returned", _) => status["rollout"]["stages"][0]["done"] = 1.into(),
+                ("unchanged", _) => status["rollout"]["stages"][0]["unchanged"] = 1.into(),
                 ("widened", _) => status["openChecks"][0]["scope"] = "wider".into(),
                 ("withdrawn", _) => status["rollout"]["withdrawn"] = json!([{ "revision": "r2" }]),
                 ("resumed", keeps) => {
@@ -287,6 +313,12 @@ mod tests {
             ("AwaitingCheck done=canary open=eu edited", "smoke", "not processed"),
             ("AwaitingCheck done=canary open=eu", "smok", "no check smok"),
             ("AwaitingCheck done=canary open=eu", "smoke eu r1", "Unfinished"),
+            ("AwaitingCheck open=eu no-canary", "smoke", "no Target runs revision r2"),
+            ("AwaitingCheck done=canary skipped open=eu", "smoke", "no Target runs revision r2"),
+            ("AwaitingCheck done=canary skipped returned open=eu", "smoke", "Ok(\"eu"),
+            ("AwaitingCheck done=canary skipped unchanged open=eu", "smoke", "Ok(\"eu"),
+            ("AwaitingCheck done=canary skipped done=eu open=us", "smoke", "Ok(\"us"),
+            ("AwaitingCheck open=canary", "smoke", "Ok(\"canary"),
             ("Paused done=canary open=eu", "smoke", "Wait"),
             ("CheckFailed done=canary open=eu result=Failed", "smoke", "add --revision r2"),
             ("CheckFailed done=canary open=eu result=Failed", "smoke eu r2", "Ok(\"eu"),

@@ -80,6 +80,7 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
             };
             (VERSION_GONE, message)
         }
+        // `--chart-version` looks for "version VERSION now" in this message.
         _ if let Some((moved, digest)) = &facts.moved => (
             TAG_MOVED,
             format!(
