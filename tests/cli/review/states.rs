@@ -437,3 +437,18 @@ fn a_deleted_release_stays_while_another_file_of_the_commit_has_its_manifest() {
         plan(&repository, "--fail-on uninstall").is(code, &[expected]);
     }
 }
+
+#[test]
+fn the_deletion_of_a_manifest_for_which_apply_has_spared_its_object_is_a_doubt() {
+    for (leave, file) in [
+        ("mv web.yaml web.yaml.off", "web.yaml.off"),
+        ("echo 'resources: [registry.yaml, targets/a.yaml]' > kustomization.yaml", "web.yaml"),
+    ] {
+        let Some(repository) = with_web(json!({})) else { return };
+        repository.output("sh", &["-c", &format!("cd fleet && {leave}")]);
+        repository.commit("Stop reading it");
+        plan(&repository, "--fail-on doubt").is(0, &[]);
+        repository.git(&["rm", "--quiet", &format!("fleet/{file}")]);
+        plan(&repository, "--fail-on doubt").is(1, &["loses the manifest of Release web"]);
+    }
+}

@@ -108,7 +108,12 @@ impl States {
             let advice = "the earlier state cannot be built, so it was never applied: compare with the last state that was";
             errors.into_iter().map(|why| format!("in the earlier state, {why}")).chain([advice.to_owned()]).collect::<Vec<_>>()
         })?;
-        Ok(Self { old, new, unread: unread.unwrap_or_default(), live, warnings, doubts })
+        let unread = unread.unwrap_or_default();
+        if let Some(revision) = request.from_git {
+            let known: Vec<_> = old.iter().chain(&new).chain(&unread).collect();
+            doubts.extend(spared::abandoned(revision, request.files, &known).into_iter().flatten());
+        }
+        Ok(Self { old, new, unread, live, warnings, doubts })
     }
 }
 
