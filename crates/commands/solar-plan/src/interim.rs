@@ -26,7 +26,7 @@ pub(super) fn describe(world: &World, before: &Installations, after: &Installati
     let mut found = Findings::default();
     for (name, targets) in targets {
         if let Some(stored) = before.releases.get(name) {
-            let step = (name, &**stored, &after.releases[name].spec);
+            let step = (name, &**stored, &*after.releases[name]);
             found.examine((world.cache(), world.stored_revisions()), step, targets.into_iter());
         }
     }

@@ -17,6 +17,7 @@ use solar_core::targets::CachedTarget;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
+use super::{Job, other_sets};
 use crate::effect::Edit;
 use crate::interim::{self, Facts, Findings, Revisions};
 
@@ -138,8 +139,8 @@ impl Stored {
 }
 
 /// Returns an error for each group of Targets that the `edits` leave in neither state.
-pub(super) async fn refusals(client: &Client, edits: &[Edit<'_>]) -> Vec<String> {
-    match Box::pin(dangers(client, edits)).await {
+pub(super) async fn refusals(job: &Job<'_>, edits: &[Edit<'_>]) -> Vec<String> {
+    match Box::pin(dangers(job, edits)).await {
         Ok(all) => {
             all.iter().map(|it| format!("{it}. If they are two commits already, first run the job of the earlier one. To apply it as it is, add \
                  --allow-mixed-state")).collect()
@@ -148,7 +149,8 @@ pub(super) async fn refusals(client: &Client, edits: &[Edit<'_>]) -> Vec<String>
     }
 }
 
-async fn dangers(client: &Client, edits: &[Edit<'_>]) -> Result<Vec<String>, String> {
+async fn dangers(job: &Job<'_>, edits: &[Edit<'_>]) -> Result<Vec<String>, String> {
+    let client = job.client;
     if !edits.iter().any(may_matter) {
         return Ok(Vec::new());
     }
@@ -183,6 +185,7 @@ async fn dangers(client: &Client, edits: &[Edit<'_>]) -> Result<Vec<String>, Str
 
     let Stored { snapshot: Snapshot { cache, .. }, objects: earlier, revisions } = &stored;
     later = earlier.clone();
+    other_sets::anticipate(job, &mut later.releases).await?;
     edit(&mut later, &edits);
     let mut findings = Findings::default();
     for (name, release) in later.releases.iter().filter(|(_, it)| it.spec.rollout.is_some()) {
@@ -193,7 +196,7 @@ async fn dangers(client: &Client, edits: &[Edit<'_>]) -> Result<Vec<String>, Str
             let mut names = [name].into_iter().chain(after.target.former_names.iter().rev());
             (names.find(|it| earlier.targets.contains_key(*it)).and_then(|it| before.get(it).copied()), after)
         });
-        findings.examine((cache, revisions), (name, old, &release.spec), targets);
+        findings.examine((cache, revisions), (name, old, release), targets);
     }
     Ok(findings.dangers)
 }

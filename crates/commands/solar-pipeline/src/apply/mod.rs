@@ -14,6 +14,7 @@ mod manifest;
 mod moves;
 mod order;
 mod origin;
+mod other_sets;
 mod pruning;
 mod spare;
 mod step;

@@ -77,7 +77,7 @@ impl<'a> Work<'a> {
             errors.extend(super::moves::refusal(job.client, &work.edits()).await);
         }
         if errors.is_empty() && !job.flags.allow_mixed_state {
-            errors.extend(super::interim::refusals(job.client, &work.edits()).await);
+            errors.extend(super::interim::refusals(job, &work.edits()).await);
         }
         // One mistake stops the whole run, because half a commit was never reviewed.
         if errors.is_empty() { Ok(work) } else { Err(errors) }

@@ -13,6 +13,7 @@ use solar_core::charts::values::{self, PerCluster};
 use solar_core::naming::object::ObjectName;
 use solar_core::naming::selector;
 use solar_core::reporting::wording::listed_grouped;
+use solar_core::rollout::variants::Variants;
 use solar_core::rollout::{self, source};
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
@@ -62,28 +63,45 @@ enum State {
     Mixed(BTreeSet<String>),
     /// The Target is new to the Release, and its revision lacks the overrides for these values.
     Unprepared(BTreeSet<String>),
+    /// The Target asks for a variant that only the new chart has.
+    WithoutVariant,
 }
 
 /// The content of a Release or a revision.
 struct Recipe<'a> {
     spec: &'a ReleaseSpec,
     per_cluster: Option<PerCluster>,
+    variants: Variants,
 }
 
 impl<'a> Recipe<'a> {
-    fn of(spec: &'a ReleaseSpec) -> Self {
-        Self { spec, per_cluster: PerCluster::of(spec) }
+    fn of(spec: &'a ReleaseSpec, variants: Variants) -> Self {
+        Self { spec, per_cluster: PerCluster::of(spec), variants }
     }
 
-    /// Returns the values by their paths, or `None` if the Target lacks one that is required.
-    fn values(&self, release: &ObjectName, Facts { target, userdata }: Facts<'_>) -> Option<Settings> {
+    fn of_release(release: &'a api::Release) -> Self {
+        Self::of(&release.spec, Variants::of(&release.metadata))
+    }
+
+    /// Returns the values, or `None` if the Target lacks one that is required.
+    fn merged(&self, release: &ObjectName, Facts { target, userdata }: Facts<'_>) -> Option<JsonObject> {
         let mut all = values::merged(self.spec, &target.labels);
         if let Some(wanted) = self.per_cluster.as_ref().and_then(|it| it.wanted_from(release, target)) {
             values::merge(&mut all, &values::from_target(&wanted, userdata).ok()?);
         }
+        Some(all)
+    }
+
+    /// As [`Self::merged`], by their paths.
+    fn values(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
         let mut settings = Settings::new();
-        flatten("values.", &all, &mut settings);
+        flatten("values.", &self.merged(release, facts)?, &mut settings);
         Some(settings)
+    }
+
+    /// Returns the name of the variant that the Target asks for.
+    fn variant(&self, release: &ObjectName, facts: Facts<'_>) -> Option<String> {
+        Some(self.merged(release, facts)?.get("variant")?.as_str()?.to_owned())
     }
 
     /// Returns the paths in the overrides for `target` whose selectors `other` does not have, and none of the `peers` matches.
@@ -141,23 +159,38 @@ impl<'a> Step<'a> {
     fn new(
         name: &'a ObjectName,
         stored: &ReleaseSpec,
-        wanted: &'a ReleaseSpec,
+        wanted: Recipe<'a>,
         peers: Vec<&'a CachedTarget>,
     ) -> Self {
-        let extent = if identity(stored) == identity(wanted) {
+        let extent = if identity(stored) == identity(wanted.spec) {
             Extent::Nothing
-        } else if identity(&without_values(stored)) == identity(&without_values(wanted)) {
+        } else if identity(&without_values(stored)) == identity(&without_values(wanted.spec)) {
             Extent::Values
         } else {
             Extent::More
         };
-        Self { name, wanted: Recipe::of(wanted), extent, peers }
+        Self { name, wanted, extent, peers }
+    }
+
+    /// Returns whether the Target begins to ask for a variant that has yet to reach it.
+    fn lacks_variant(&self, running: &Recipe<'_>, before: Option<Facts<'_>>, after: Facts<'_>) -> bool {
+        let Some(name) = running.variant(self.name, after) else { return false };
+        running.variants.has(&name) == Some(false)
+            && self.wanted.variants.has(&name) == Some(true)
+            && match before {
+                Some(before) => running.variant(self.name, before) != Some(name),
+                // Otherwise Helm installs nothing until the stage.
+                None => running.variants.has("default") == Some(true),
+            }
     }
 
     /// Decides for a Target that has the revision `running`, or gets it if it had no state `before`.
     fn decide(&self, running: &Recipe<'_>, before: Option<Facts<'_>>, after: Facts<'_>) -> State {
         // A Target that cannot have the new state is held anyway.
         let Some(new) = self.wanted.values(self.name, after) else { return State::Harmless };
+        if self.lacks_variant(running, before, after) {
+            return State::WithoutVariant;
+        }
         let interim = running.values(self.name, after);
         let Some(before) = before else {
             let Some(interim) = interim else { return State::Harmless };
@@ -207,7 +240,7 @@ impl Findings {
     pub fn examine<'a>(
         &mut self,
         (cache, revisions): (&Cache, &Revisions),
-        (name, stored, wanted): (&ObjectName, &api::Release, &ReleaseSpec),
+        (name, stored, release): (&ObjectName, &api::Release, &api::Release),
         targets: impl Iterator<Item = (Option<Facts<'a>>, Facts<'a>)>,
     ) {
         let targets: Vec<_> = targets.collect();
@@ -217,12 +250,14 @@ impl Findings {
         if targets.peek().is_none() {
             return;
         }
+        let wanted = &release.spec;
         let is_staged = wanted.rollout.as_ref().is_some_and(|it| {
             stored.spec.rollout.is_some() || it.first_install == Some(FirstInstall::Staged)
         });
         let state = stored.status.as_ref().and_then(|it| it.rollout.as_ref());
         let stable = state.map(|it| rollout::name(name, &it.stable));
-        let (step, mut recipes) = (Step::new(name, &stored.spec, wanted, peers), BTreeMap::new());
+        let (step, mut recipes) =
+            (Step::new(name, &stored.spec, Recipe::of_release(release), peers), BTreeMap::new());
         // A return to the stable revision reaches all Targets at once.
         let stable_spec = stable.as_ref().and_then(|it| revisions.get(it));
         if step.extent != Extent::Nothing && stable_spec.is_some_and(|it| identity(it) == identity(wanted)) {
@@ -240,7 +275,10 @@ impl Findings {
             }
             let revision = installed.and_then(|it| it.revision.as_deref()).or(stable.as_ref());
             let running = recipes.entry(revision).or_insert_with(|| {
-                Recipe::of(revision.and_then(|it| revisions.get(it)).unwrap_or(&stored.spec))
+                let Some((name, spec)) = revision.and_then(|it| revisions.get_key_value(it)) else {
+                    return Recipe::of_release(stored);
+                };
+                Recipe::of(spec, cache.revisions.get(name).map(|it| it.variants.clone()).unwrap_or_default())
             });
             found.entry(step.decide(running, before, after)).or_default().push(&after.target.meta.name);
         }
@@ -279,6 +317,10 @@ impl Findings {
             State::Unprepared(paths) => (
                 format!("lacks the new overrides for {}", named(paths)),
                 "Use two commits: first change the overrides, and add or select the Targets when that rollout is complete",
+            ),
+            State::WithoutVariant => (
+                "lacks the variant that the Target asks for".to_owned(),
+                "Use two commits: first add the variant, and add or change the Targets when that rollout is complete",
             ),
         };
         self.dangers.push(format!(

@@ -66,10 +66,40 @@ fn the_running_revision_with_the_new_target_must_give_the_old_or_the_new_state()
     ] {
         let (name, specs) = (ObjectName::new("n", "web"), [running, stored, wanted].map(spec));
         let (old, new) = (before.map(target), target(after));
-        let step = Step::new(&name, &specs[1], &specs[2], vec![&peer.0]);
-        let state = step.decide(&Recipe::of(&specs[0]), old.as_ref().map(facts), facts(&new));
+        let step = Step::new(&name, &specs[1], Recipe::of(&specs[2], Variants::default()), vec![&peer.0]);
+        let state =
+            step.decide(&Recipe::of(&specs[0], Variants::default()), old.as_ref().map(facts), facts(&new));
         let found = format!("{state:?}").replace("({\"values.", " ").replace("\"})", "");
         assert_eq!(found, expected, "{running} to {wanted}, {before:?} to {after}");
+    }
+}
+
+#[test]
+fn a_target_must_not_ask_for_a_variant_before_that_has_reached_it() {
+    let with = |variants: &str| {
+        let mut release =
+            api::Release::new("web", spec("valuesFromTarget: [{from: labels.env, to: variant}]"));
+        let listed: BTreeMap<_, _> = variants.split(' ').zip(0..).collect();
+        release.metadata.annotations =
+            Some([(api::names::SOURCE_VARIANTS_ANNOTATION.to_owned(), json!(listed).to_string())].into());
+        release
+    };
+    for (running, wanted, before, after, is_danger) in [
+        ("default a", "default a b", None, "env: b", true),
+        ("default a", "default a b", Some("env: a"), "env: b", true),
+        ("a", "a b", Some("env: a"), "env: b", true),
+        ("a", "a b", None, "env: b", false),
+        ("default a", "default a b", Some("env: b"), "env: b, zone: x", false),
+        ("default a", "default a b", None, "env: a", false),
+        ("default a", "default a b", None, "env: c", false),
+        ("default a b", "default a b", Some("env: a"), "env: b", false),
+    ] {
+        let (name, releases) = (ObjectName::new("n", "web"), [running, wanted].map(with));
+        let (old, new) = (before.map(target), target(after));
+        let step = Step::new(&name, &releases[0].spec, Recipe::of_release(&releases[1]), Vec::new());
+        let state = step.decide(&Recipe::of_release(&releases[0]), old.as_ref().map(facts), facts(&new));
+        let expected = if is_danger { State::WithoutVariant } else { State::Harmless };
+        assert_eq!(state, expected, "{running} to {wanted}, {before:?} to {after}");
     }
 }
 
@@ -95,7 +125,7 @@ fn only_a_change_that_waits_for_its_stage_is_a_danger() {
         let mut found = Findings::default();
         found.examine(
             (&Cache::default(), &revisions),
-            (&name, &release, &spec(&(selects("b") + wanted))),
+            (&name, &release, &api::Release::new("web", spec(&(selects("b") + wanted)))),
             [(Some(facts(&old)), facts(&new))].into_iter(),
         );
         assert_eq!((found.dangers.len(), found.warnings.len()), expected, "{stored} {wanted} {stable}");

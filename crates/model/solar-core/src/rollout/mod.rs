@@ -58,7 +58,7 @@ mod tests;
 mod trial;
 pub(crate) mod undone;
 mod untried;
-pub(crate) mod variants;
+pub mod variants;
 mod window;
 
 pub use advance::{Decision, Handout, advance};

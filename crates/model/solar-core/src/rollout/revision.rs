@@ -54,7 +54,8 @@ pub struct CachedRevision {
     /// What the Release installed at that time.
     pub content: Content,
     pub(super) layers: Layers,
-    pub(super) variants: Variants,
+    /// The variants in its chart.
+    pub variants: Variants,
     /// The version that `spec.chart` stood for.
     pub chosen: Option<Box<str>>,
     /// The ComponentVersion as it was.

@@ -15,11 +15,16 @@ pub struct Variants(Option<Arc<BTreeMap<u64, u64>>>);
 
 impl Variants {
     /// Reads the annotation of a Release or of a revision.
-    pub(crate) fn of(metadata: &ObjectMeta) -> Self {
+    pub fn of(metadata: &ObjectMeta) -> Self {
         let text = metadata.annotations.as_ref().and_then(|it| it.get(SOURCE_VARIANTS_ANNOTATION));
         let listed = text.and_then(|it| serde_json::from_str::<BTreeMap<String, u32>>(it).ok());
         let entry = |(name, folder)| (fingerprint(Value::String(name)), fingerprint(("folder", folder)));
         Self(listed.map(|it| Arc::new(it.into_iter().map(entry).collect())))
+    }
+
+    /// Returns whether the chart has the variant `name`, or `None` if its variants are not listed.
+    pub fn has(&self, name: &str) -> Option<bool> {
+        Some(self.0.as_ref()?.contains_key(&fingerprint(Value::from(name))))
     }
 
     /// Returns the fingerprint of the name that a Target without the value `variant` asks for.
