@@ -132,11 +132,13 @@ fn assert_metrics(cluster: &TestCluster, program: &Program) {
         assert!((sum - number(wanted)).abs() < 0.5, "{name} {labels:?}: {sum} instead of {wanted}");
     };
     is("solar_build_info", &[("version", env!("CARGO_PKG_VERSION"))], 1);
-    // The three other versions have no digest, so they are not checked. The token bucket is full again.
+    // The three other versions have no digest, so they are not checked.
     is("solar_availability_checks_total", &[("result", "available")], 1);
     is("solar_availability_checks_total", &[], 1);
     is("solar_availability_check_lag_seconds_count", &[], 1);
-    is("solar_availability_tokens", &[], 20);
+    cluster.until("the token bucket is full again", Some(&program.log), || {
+        (scrape(program).sum("solar_availability_tokens", &[]) - 20.0).abs() < 0.5
+    });
     for (kind, plural) in [
         ("Target", "targets"),
         ("RenderTask", "rendertasks"),
