@@ -49,7 +49,7 @@ reads these from the cluster.
 {{- end }}
 {{- end }}
 "#;
-/// They let the next upgrade tell the chart's own registry from a cluster's mirror, and give a cluster its resources back.
+/// These annotations let the next upgrade recognize a cluster's mirror, and restore the cluster's own resources.
 const ANNOTATIONS: &str = "
   annotations:
     solar.opendefense.cloud/chart-image: {{ .Values.image | quote }}

@@ -1,4 +1,4 @@
-//! Finds what the commit changes in the Releases of other sets. Their jobs may run after the one that changes the Targets.
+//! Finds the commit's changes to the Releases of other sets. Their jobs may run after the job for the Targets.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ fn with_rules(stored: &Release, manifest: &Value) -> Release {
     release
 }
 
-/// Updates each of the `releases` of another set whose file has changed since the commit that has last written it.
+/// Updates the `releases` that belong to another set, if their file has changed since their recorded commit.
 pub(super) async fn anticipate(
     job: &Job<'_>,
     releases: &mut BTreeMap<ObjectName, Arc<Release>>,

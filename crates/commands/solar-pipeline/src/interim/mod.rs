@@ -83,7 +83,7 @@ impl<'a> Recipe<'a> {
         Self::of(&release.spec, Variants::of(&release.metadata))
     }
 
-    /// Returns the values, or `None` if the Target lacks one that is required.
+    /// Returns the values, or `None` if the Target lacks a required value.
     fn merged(&self, release: &ObjectName, Facts { target, userdata }: Facts<'_>) -> Option<JsonObject> {
         let mut all = values::merged(self.spec, &target.labels);
         if let Some(wanted) = self.per_cluster.as_ref().and_then(|it| it.wanted_from(release, target)) {
