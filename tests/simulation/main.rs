@@ -2,7 +2,7 @@
 //! API server and the registries fail, and the controller is killed at any point and restarted. The invariants are
 //! checked after every step. When the faults stop, everything must converge.
 //!
-//! Each seed tells several stories: `fleet` in [`story`], [`rollouts`], [`teams`], [`stale`], [`environments`], [`checks`] and [`pipeline`]. `make sim SEED=n` replays a
+//! Each seed tells several stories: `fleet` in [`story`], [`rollouts`], [`teams`], [`stale`], [`environments`], [`checks`], [`labels`] and [`pipeline`]. `make sim SEED=n` replays a
 //! seed, and `STORY` selects one of them.
 
 #![cfg_attr(
@@ -20,6 +20,7 @@ mod fleet;
 mod invariants;
 mod keeping;
 mod kill;
+mod labels;
 mod packages;
 mod pages;
 mod person;
@@ -69,10 +70,11 @@ enum Story {
     Pipeline,
     Environments,
     Checks,
+    Labels,
 }
 
 impl Story {
-    const ALL: [Self; 13] = [
+    const ALL: [Self; 14] = [
         Self::Fleet,
         Self::Rollouts,
         Self::Health,
@@ -86,6 +88,7 @@ impl Story {
         Self::Pipeline,
         Self::Environments,
         Self::Checks,
+        Self::Labels,
     ];
 
     fn name(self) -> &'static str {
@@ -103,6 +106,7 @@ impl Story {
             Self::Pipeline => "pipeline",
             Self::Environments => "environments",
             Self::Checks => "checks",
+            Self::Labels => "labels",
         }
     }
 
@@ -124,6 +128,7 @@ impl Story {
             Self::Pipeline => pipeline::run(seed),
             Self::Environments => environments::run(seed),
             Self::Checks => checks::run(seed),
+            Self::Labels => labels::run(seed),
         }
     }
 }

@@ -46,6 +46,7 @@ const PIPELINE_SEEDS: &[u64] = &[0, 1, 2, 27, 1011, 1_799_072_024_097];
 /// The same for the story of environments.
 const ENVIRONMENT_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5];
 const CHECK_SEEDS: &[u64] = &[0, 1, 2, 3];
+const LABEL_SEEDS: &[u64] = &[0, 1, 2, 3, 21];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -65,6 +66,7 @@ impl Story {
             Self::Pipeline => PIPELINE_SEEDS,
             Self::Environments => ENVIRONMENT_SEEDS,
             Self::Checks => CHECK_SEEDS,
+            Self::Labels => LABEL_SEEDS,
         }
     }
 
@@ -112,6 +114,12 @@ fn known_seeds_keep_the_promises_of_rollouts() {
 #[test]
 fn known_seeds_count_a_result_only_in_its_attempt() {
     let failed = all(&[Story::Checks], CHECK_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_keep_production_from_a_mixed_state() {
+    let failed = all(&[Story::Labels], LABEL_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 

@@ -167,27 +167,3 @@ fn the_same_commit_repairs_a_restored_backup() {
         assert_eq!((&team.spec("web")["values"], team.spec("db")), (&yaml("image: b"), Value::Null));
     }
 }
-
-#[test]
-fn a_label_is_not_renamed_ahead_of_the_release_of_another_set() {
-    let Some(team) = Team::new("two-sets") else { return };
-    let admin = team.cluster.path("kubeconfig");
-    let clusters = &format!("apply -f clusters --name clusters --kubeconfig {}", admin.display());
-    let commit = |labels: &str, key: &str| {
-        let target =
-            super::team::manifest("Target", &format!("prod, labels: {{{labels}}}"), super::team::TARGET);
-        team.repository.write("clusters/prod.yaml", target);
-        let overrides =
-            format!("[{{targetSelector: {{matchLabels: {{{key}: live}}}}, values: {{db: orders}}}}]");
-        team.release("web", &format!("targetSelector: {{}}, rollout: {{}}, overrides: {overrides}"));
-        team.repository.commit("Edit");
-    };
-    commit("env: live", "env");
-    team.run(clusters).gives(0, &["1 created"]);
-    team.apply("").gives(0, &["1 created"]);
-
-    commit("tier: live", "tier");
-    team.run(clusters).is_refused(&["neither the old nor the new values.db"]);
-    commit("env: live, tier: live", "tier");
-    team.run(clusters).gives(0, &["1 changed"]);
-}

@@ -10,5 +10,6 @@ mod pruning;
 mod relay;
 mod remotes;
 mod rights;
+mod sets;
 mod stops;
 mod team;

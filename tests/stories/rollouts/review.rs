@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use kube_embedded::{Fault, FaultPlan, FaultRule};
 use serde_json::{Value, json};
 use solar_controller::cli::deliver::plan::{FailOn, Plan};
 use solar_pipeline::apply::{Failure, Flags};
@@ -96,6 +97,13 @@ fn an_undo_does_not_return_to_a_label_that_is_gone() {
         git.edit("r-1", &labels(&json!({ "env": null }))).merge(0, "").await;
         let refusal = command(&git.sim, &["undo", "--now"]).await.unwrap_err();
         has(&refusal, &["fleet/r-1 would lose its values", "--to-revision"]);
+
+        let forbidden =
+            FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("client").resource("Target");
+        git.sim.server.set_faults(FaultPlan::new().rule(forbidden));
+        let refusal = command(&git.sim, &["undo", "--now"]).await.unwrap_err();
+        has(&refusal, &["may have lost", "cannot list Targets", "--to-revision"]);
+        git.sim.server.set_faults(FaultPlan::new());
 
         git.edit("r-1", &labels(&json!({ "env": "live" }))).merge(0, "").await;
         command(&git.sim, &["undo", "--now"]).await.unwrap();

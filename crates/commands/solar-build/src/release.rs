@@ -129,6 +129,17 @@ impl Request {
         self.folder.as_deref()
     }
 
+    /// Returns the value of [`SOURCE_VARIANTS_ANNOTATION`].
+    fn variants(&self) -> Option<String> {
+        self.recipe.as_ref()?.objects.as_ref()?.variants.as_ref().map(folder::numbered)
+    }
+
+    /// Returns the spec and the [variants](Self::variants), unless it has errors.
+    pub fn into_outline(mut self) -> Option<(Value, Option<String>)> {
+        let variants = self.variants();
+        self.errors.is_empty().then(|| (self.object["spec"].take(), variants))
+    }
+
     fn name(&self) -> &str {
         self.object["metadata"]["name"].as_str().unwrap_or_default()
     }
@@ -312,8 +323,7 @@ impl Request {
             added.push((SOURCE_FOLDER_ANNOTATION, context.root.show(folder)));
             added.extend(self.recorded_file.clone().map(|file| (SOURCE_FILE_ANNOTATION, file)));
         }
-        let variants = self.recipe.as_ref().and_then(|it| it.objects.as_ref()?.variants.as_ref());
-        added.extend(variants.map(|it| (SOURCE_VARIANTS_ANNOTATION, folder::numbered(it))));
+        added.extend(self.variants().map(|it| (SOURCE_VARIANTS_ANNOTATION, it)));
         for (key, text) in added {
             let annotations = &mut self.object["metadata"]["annotations"];
             if !annotations.is_object() && !annotations.is_null() {

@@ -253,6 +253,11 @@ impl Record {
         self.guard.as_ref()?.commit.as_deref()
     }
 
+    /// Like [`Self::commit`], but a set that is never pruned has the commit of its last run.
+    pub(crate) fn last_commit(&self) -> Option<&str> {
+        self.commit().or_else(|| self.runs.last()?.commit.as_deref())
+    }
+
     /// Returns whether the set has a pipeline, and `run` does not come from it.
     pub fn is_by_hand(&self, run: &Run) -> bool {
         self.commit().is_some() && (run.is_dirty || !run.prunes)

@@ -33,36 +33,53 @@ fn paths(of: &Override) -> BTreeSet<String> {
     settings.into_keys().collect()
 }
 
+/// Returns the overrides that only `current` has, and that set a value of the `idle` ones.
+fn heirs<'a>(
+    idle: impl Iterator<Item = &'a Override>,
+    earlier: &[Override],
+    current: &'a [Override],
+) -> Vec<&'a Override> {
+    let lost: BTreeSet<_> = idle.flat_map(paths).collect();
+    only_in(current, earlier).filter(|it| !paths(it).is_disjoint(&lost)).collect()
+}
+
 /// Returns the Targets for which `current` sets a value that `earlier` only sets with a selector that matches no Target.
 fn losers<'a>(
-    earlier: &[Override],
+    earlier: &'a [Override],
     current: &'a [Override],
     targets: &'a Labels,
 ) -> BTreeSet<&'a ObjectName> {
     let idle = only_in(earlier, current).filter(|it| selected(it, targets).next().is_none());
-    let lost: BTreeSet<_> = idle.flat_map(paths).collect();
-    let heirs = only_in(current, earlier).filter(|it| !paths(it).is_disjoint(&lost));
-    heirs.flat_map(|it| selected(it, targets)).collect()
+    heirs(idle, earlier, current).into_iter().flat_map(|it| selected(it, targets)).collect()
 }
 
 impl Subject<'_> {
-    /// Fails if a Target would lose an override with a return to the revision `id`, which has the overrides `earlier`.
+    /// Fails if a Target may lose an override with a return to the revision `id`, which has the overrides `earlier`.
     pub(super) async fn check_labels(&self, id: &str, earlier: &[Override]) -> Result<(), String> {
         let current = &self.release.spec.overrides;
-        if only_in(earlier, current).next().is_none() {
+        // An undo is urgent, so it only needs further rights if a value has moved to another selector.
+        if heirs(only_in(earlier, current), earlier, current).is_empty() {
             return Ok(());
         }
-        // An undo is urgent, so it needs no further right.
-        let targets = self.labels().await.unwrap_or_default();
-        let losers = Vec::from_iter(losers(earlier, current, &targets));
-        if losers.is_empty() {
-            return Ok(());
-        }
+        let doubt = match self.labels().await {
+            Ok(targets) => {
+                let losers = Vec::from_iter(losers(earlier, current, &targets));
+                if losers.is_empty() {
+                    return Ok(());
+                }
+                let losers = listed_grouped(&losers, MAX_NAMED);
+                format!(
+                    "labels that no Target has now, so {losers} would lose its values. First give the old labels back"
+                )
+            }
+            Err(why) => format!(
+                "other labels, which the Targets may have lost ({why}). First make sure that they have the old labels"
+            ),
+        };
         Err(format!(
-            "Release {} stays as it is: an override of revision {id} selects labels that no Target has now, so {} would lose its \
-             values. First give the old labels back, which `rollout diff` shows. To return without them, add --to-revision {id}",
-            self.name,
-            listed_grouped(&losers, MAX_NAMED)
+            "Release {} stays as it is: an override of revision {id} selects {doubt}, which `rollout diff` shows. To return in any \
+             case, add --to-revision {id}",
+            self.name
         ))
     }
 

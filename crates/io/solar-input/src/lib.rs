@@ -36,17 +36,21 @@ pub fn bytes(path: &Path) -> Result<Vec<u8>, String> {
 
 /// Returns the text of a file in UTF-8 or UTF-16. `-` is standard input.
 pub fn text(path: &Path) -> Result<String, String> {
-    let bytes = bytes(path)?;
+    decode(&bytes(path)?)
+}
+
+/// Like [`text`], for the content of a file.
+pub fn decode(bytes: &[u8]) -> Result<String, String> {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         String::from_utf16(&rest.as_chunks().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>()).ok()
     };
-    let text = match &*bytes {
+    let text = match bytes {
         [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
     };
     text.ok_or_else(|| {
-        filters::check(&bytes).err().unwrap_or_else(|| "it is not Unicode text: save it as UTF-8".to_owned())
+        filters::check(bytes).err().unwrap_or_else(|| "it is not Unicode text: save it as UTF-8".to_owned())
     })
 }
 

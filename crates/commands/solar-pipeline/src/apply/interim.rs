@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use kube::Client;
 use serde_json::Value;
 use solar_api::{self as api, JsonObject};
 use solar_core::naming::object::ObjectName;
@@ -12,14 +11,17 @@ use solar_core::naming::selector;
 use solar_core::profile::{self, CachedProfile};
 use solar_core::relations::grant;
 use solar_core::release_binding::CachedReleaseBinding;
+use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::targets::CachedTarget;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
-use super::{Job, other_sets};
+use super::Job;
+use super::other_sets::{self, Relabelling};
 use crate::effect::Edit;
-use crate::interim::{self, Facts, Findings, Revisions};
+use crate::interim::{self, Facts, Findings, Moment, Revisions};
+use crate::record::Record;
 
 /// Returns whether an edit changes what Releases read of a Target, or may bind a Release to further Targets.
 fn may_matter(Edit { key, before, after }: &Edit<'_>) -> bool {
@@ -79,6 +81,16 @@ impl Objects {
         }
     }
 
+    /// Returns the objects after the `edits`.
+    fn edited(&self, edits: &[&Edit<'_>]) -> Self {
+        let mut objects = self.clone();
+        for Edit { key, after, .. } in edits {
+            let raw = after.map(Value::to_string).and_then(|it| Raw::from_json(&it).ok());
+            objects.set(&key.kind, key.object_name(), raw.as_ref());
+        }
+        objects
+    }
+
     /// Returns the Targets that the Release `name` is bound to. Its selectors reach the namespaces in `scope`.
     fn bound(&self, name: &ObjectName, scope: &BTreeSet<Arc<str>>) -> BTreeMap<&ObjectName, Facts<'_>> {
         let own = self.releases.get(name).and_then(|it| it.spec.target_selector.as_ref());
@@ -97,21 +109,19 @@ impl Objects {
 }
 
 /// What the management cluster has, as far as the account may read it.
-#[derive(Default)]
-struct Stored {
+struct Stored<'a> {
+    job: &'a Job<'a>,
+    relabelling: &'a Relabelling,
     snapshot: Snapshot,
     objects: Objects,
     revisions: Revisions,
+    /// The next state of the Targets and Profiles of other sets, with the set.
+    awaited: BTreeMap<(&'static str, ObjectName), (String, Raw)>,
 }
 
-impl Stored {
-    async fn read(
-        &mut self,
-        client: &Client,
-        namespaces: &BTreeSet<Arc<str>>,
-        kinds: &[&'static str],
-    ) -> Result<(), String> {
-        let this = RefCell::new(self);
+impl Stored<'_> {
+    async fn read(&mut self, namespaces: &BTreeSet<Arc<str>>, kinds: &[&'static str]) -> Result<(), String> {
+        let (job, this) = (self.job, RefCell::new(self));
         let keep = |kind, raw: &Raw| {
             let mut this = this.borrow_mut();
             solar_fleet::store(&mut this.snapshot, kind, raw);
@@ -119,9 +129,11 @@ impl Stored {
             if kind == "ReleaseRevision" {
                 this.revisions.extend(raw.parse().map(|it| (raw.name(), interim::content_of(&it))));
             }
+            let next = this.relabelling.next(job, kind, raw);
+            this.awaited.extend(next.map(|it| ((kind, raw.name()), it)));
         };
         for namespace in namespaces {
-            let source = Source::new(client.clone(), Some(namespace));
+            let source = Source::new(job.client.clone(), Some(namespace));
             source.list(kinds, &keep).await;
             for (query, answer) in &source.into_snapshot().answers {
                 if let Some(gap) =
@@ -136,59 +148,97 @@ impl Stored {
         }
         Ok(())
     }
+
+    /// Reads the Releases in the `namespaces`, and those of the teams that use their Targets. Returns the namespaces of both.
+    async fn read_releases(
+        &mut self,
+        mut namespaces: BTreeSet<Arc<str>>,
+    ) -> Result<BTreeSet<Arc<str>>, String> {
+        self.read(&namespaces, &["ReferenceGrant"]).await?;
+        for namespace in namespaces.clone() {
+            for kind in ["Profile", "ReleaseBinding"] {
+                namespaces.extend(grant::selecting(&self.snapshot.cache, kind, &namespace));
+            }
+        }
+        self.read(&namespaces, &["Release"]).await?;
+        Ok(namespaces)
+    }
+
+    /// Reads which Targets the Releases in the `namespaces` are bound to, and what those run.
+    async fn read_targets(&mut self, namespaces: &BTreeSet<Arc<str>>) -> Result<(), String> {
+        self.read(namespaces, &["ReleaseBinding"]).await?;
+        // The Releases of a team are bound to the Targets of other namespaces.
+        let others: BTreeSet<_> = (self.snapshot.cache.release_bindings.keys())
+            .filter_map(
+                |key| if let IndexKey::Into(namespace) = key { Some(namespace.clone()) } else { None },
+            )
+            .filter(|it| !namespaces.contains(it))
+            .collect();
+        self.read(&others, &["ReferenceGrant", "Target"]).await?;
+        self.read(namespaces, &["Profile", "ReleaseRevision", "RenderTask", "Target"]).await
+    }
 }
 
 /// Returns an error for each group of Targets that the `edits` leave in neither state.
-pub(super) async fn refusals(job: &Job<'_>, edits: &[Edit<'_>]) -> Vec<String> {
-    match Box::pin(dangers(job, edits)).await {
+pub(super) async fn refusals(job: &Job<'_>, record: &Record, edits: &[Edit<'_>]) -> Vec<String> {
+    match Box::pin(dangers(job, record, edits)).await {
         Ok(all) => {
-            all.iter().map(|it| format!("{it}. If they are two commits already, first run the job of the earlier one. To apply it as it is, add \
-                 --allow-mixed-state")).collect()
+            all.iter().map(|it| format!("{it}. To apply it as it is, add --allow-mixed-state")).collect()
         }
         Err(why) => vec![why],
     }
 }
 
-async fn dangers(job: &Job<'_>, edits: &[Edit<'_>]) -> Result<Vec<String>, String> {
-    let client = job.client;
-    if !edits.iter().any(may_matter) {
-        return Ok(Vec::new());
-    }
+async fn dangers(job: &Job<'_>, record: &Record, edits: &[Edit<'_>]) -> Result<Vec<String>, String> {
     let edits: Vec<_> = edits.iter().filter(|it| it.key.own_kind().is_some()).collect();
-    let mut namespaces: BTreeSet<_> = edits.iter().map(|it| it.key.object_name().namespace.clone()).collect();
-    let mut stored = Stored::default();
-    stored.read(client, &namespaces, &["ReferenceGrant"]).await?;
-    // The Releases of teams read these Targets, too.
-    for namespace in namespaces.clone() {
-        for kind in ["Profile", "ReleaseBinding"] {
-            namespaces.extend(grant::selecting(&stored.snapshot.cache, kind, &namespace));
+    let changes_targets = edits.iter().any(|it| may_matter(it));
+    let relabelling = match job.origin.checkout.as_ref().zip(record.last_commit()) {
+        Some((checkout, base)) if changes_targets || edits.iter().any(|it| it.key.kind == "Release") => {
+            Relabelling::since(checkout, base, &edits).await?
         }
-    }
-    stored.read(client, &namespaces, &["Release"]).await?;
-    let mut later = stored.objects.clone();
-    edit(&mut later, &edits);
-    if !later
-        .releases
-        .iter()
-        .any(|(name, it)| it.spec.rollout.is_some() && stored.objects.releases.contains_key(name))
-    {
+        _ => Relabelling::default(),
+    };
+    if !changes_targets && relabelling.is_empty() {
         return Ok(Vec::new());
     }
-    stored.read(client, &namespaces, &["ReleaseBinding"]).await?;
-    // The Releases of a team are bound to the Targets of other namespaces.
-    let others: BTreeSet<_> = (stored.snapshot.cache.release_bindings.keys())
-        .filter_map(|key| if let IndexKey::Into(namespace) = key { Some(namespace.clone()) } else { None })
-        .filter(|it| !namespaces.contains(it))
-        .collect();
-    stored.read(client, &others, &["ReferenceGrant", "Target"]).await?;
-    stored.read(client, &namespaces, &["Profile", "ReleaseRevision", "RenderTask", "Target"]).await?;
+    let (snapshot, objects, revisions, awaited) = Default::default();
+    let mut stored = Stored { job, relabelling: &relabelling, snapshot, objects, revisions, awaited };
+    let namespaces = edits.iter().map(|it| it.key.object_name().namespace.clone()).collect();
+    let namespaces = stored.read_releases(namespaces).await?;
+    let releases = &stored.objects.releases;
+    let anticipated = other_sets::anticipate(job, releases).await?;
+    let has_stages = (stored.objects.edited(&edits).releases.iter())
+        .any(|(name, it)| it.spec.rollout.is_some() && releases.contains_key(name));
+    if !has_stages && anticipated.is_empty() && relabelling.is_empty() {
+        return Ok(Vec::new());
+    }
+    stored.read_targets(&namespaces).await?;
 
-    let Stored { snapshot: Snapshot { cache, .. }, objects: earlier, revisions } = &stored;
-    later = earlier.clone();
-    other_sets::anticipate(job, &mut later.releases).await?;
-    edit(&mut later, &edits);
+    let Stored { snapshot: Snapshot { cache, .. }, objects: before, revisions, awaited, .. } = &stored;
+    let mut sets: BTreeSet<_> =
+        anticipated.values().filter_map(|it| other_sets::other_set(job, &it.metadata)).collect();
+    let mut whole = before.clone();
+    whole.releases.extend(anticipated);
+    for ((kind, name), (set, raw)) in awaited {
+        whole.set(kind, name.clone(), Some(raw));
+        sets.insert(set.clone());
+    }
+    let states = [before, &before.edited(&edits), &whole.edited(&edits)];
+    let found = before_stages((cache, revisions), states);
+    if !found.is_empty() || sets.is_empty() {
+        return Ok(found);
+    }
+    Ok(between_jobs(cache, states, &Vec::from_iter(sets).join(" and ")))
+}
+
+/// Returns the dangers for Targets that wait for their stage. The objects are those before the run, after it, and after the jobs of
+/// all sets.
+fn before_stages(
+    (cache, revisions): (&Cache, &Revisions),
+    [earlier, later, whole]: [&Objects; 3],
+) -> Vec<String> {
     let mut findings = Findings::default();
-    for (name, release) in later.releases.iter().filter(|(_, it)| it.spec.rollout.is_some()) {
+    for (name, release) in whole.releases.iter().filter(|(_, it)| it.spec.rollout.is_some()) {
         let Some(old) = earlier.releases.get(name) else { continue };
         let scope = profile::scope(cache, &name.namespace);
         let before = earlier.bound(name, &scope);
@@ -198,12 +248,19 @@ async fn dangers(job: &Job<'_>, edits: &[Edit<'_>]) -> Result<Vec<String>, Strin
         });
         findings.examine((cache, revisions), (name, old, release), targets);
     }
-    Ok(findings.dangers)
+    let advice = "If they are two commits already, first run the job of the earlier one";
+    findings.dangers.iter().map(|it| format!("{it}. {advice}")).collect()
 }
 
-fn edit(objects: &mut Objects, edits: &[&Edit<'_>]) {
-    for Edit { key, after, .. } in edits {
-        let raw = after.map(Value::to_string).and_then(|it| Raw::from_json(&it).ok());
-        objects.set(&key.kind, key.object_name(), raw.as_ref());
-    }
+/// Returns the dangers of the time until the jobs of the other `sets` have run.
+fn between_jobs(cache: &Cache, states: [&Objects; 3], sets: &str) -> Vec<String> {
+    let of_release = |name: &ObjectName| {
+        let scope = profile::scope(cache, &name.namespace);
+        let moments = states.map(|it| Moment {
+            release: it.releases.get(name).map(|it| &**it),
+            bound: it.bound(name, &scope),
+        });
+        interim::detours(name, &moments, sets)
+    };
+    states[1].releases.keys().flat_map(of_release).collect()
 }

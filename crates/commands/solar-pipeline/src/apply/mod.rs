@@ -192,7 +192,7 @@ impl Job<'_> {
             self.unless_cancelled(self.read(objects.map_err(Failure::Invalid)?, &before)).await??;
         self.unless_cancelled(ledger.check_namesakes(self, &manifests)).await??;
         let work = self
-            .unless_cancelled(Work::checked(self, &manifests, &survey))
+            .unless_cancelled(Work::checked(self, &manifests, &survey, &before))
             .await?
             .map_err(Failure::Invalid)?;
         let changes = self.unless_cancelled(Box::pin(work.changes(&before))).await??;
@@ -278,8 +278,7 @@ impl Job<'_> {
         let files: BTreeMap<_, _> =
             manifests.iter().map(|it| (&it.key, history::public(&it.key, it.hash()))).collect();
         let base = record.commit().map(str::to_owned);
-        let last = base.as_ref().or_else(|| record.runs.last()?.commit.as_ref());
-        let reverts = match checkout.as_ref().zip(last).filter(|_| commit.is_some()) {
+        let reverts = match checkout.as_ref().zip(record.last_commit()).filter(|_| commit.is_some()) {
             Some((checkout, last)) => checkout.reverts(last).await?,
             None => Vec::new(),
         };

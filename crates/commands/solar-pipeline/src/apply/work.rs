@@ -54,6 +54,7 @@ impl<'a> Work<'a> {
         job: &'a Job<'a>,
         manifests: &'a [Manifest],
         survey: &'a Survey,
+        record: &Record,
     ) -> Result<Self, Vec<String>> {
         let (mut work, mut errors) = (
             Self { job, items: Vec::new(), leftovers: &survey.leftovers },
@@ -77,7 +78,7 @@ impl<'a> Work<'a> {
             errors.extend(super::moves::refusal(job.client, &work.edits()).await);
         }
         if errors.is_empty() && !job.flags.allow_mixed_state {
-            errors.extend(super::interim::refusals(job, &work.edits()).await);
+            errors.extend(super::interim::refusals(job, record, &work.edits()).await);
         }
         // One mistake stops the whole run, because half a commit was never reviewed.
         if errors.is_empty() { Ok(work) } else { Err(errors) }

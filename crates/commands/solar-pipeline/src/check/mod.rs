@@ -38,6 +38,8 @@ const TO_RECORD: Duration = Duration::from_secs(60);
 /// How often a refused request is repeated. An API server that has just started lacks its roles and CRDs for a moment.
 const REFUSALS: u8 = 30;
 
+const PRECEDES_CHANGE: &str = "The change only begins in this stage, so the test has not seen it";
+
 /// What decides a check.
 pub enum Test {
     /// The exit code of a command.
@@ -248,7 +250,12 @@ impl Job<'_> {
                 Test::Prometheus(prometheus) => prometheus.ask().await,
             };
             match found {
-                Ok(verdict) => return Ok((turn, verdict)),
+                Ok(mut verdict) => {
+                    if turn.precedes_change {
+                        verdict.message = format!("{PRECEDES_CHANGE}. {}", verdict.message);
+                    }
+                    return Ok((turn, verdict));
+                }
                 Err(halt) => progress.pause(halt).await?,
             }
             sleep(QUERY_PAUSE).await;

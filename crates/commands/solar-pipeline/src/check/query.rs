@@ -4,6 +4,9 @@
 
 /// The functions that return the values of their argument, or a summary of them, and so hide what a comparison has dropped.
 const SUMMARIES: [&str; 9] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc", "topk", "bottomk"];
+/// The functions that count samples, or add them up.
+const COUNTS: [&str; 3] = ["count", "group", "sum"];
+const ABSENCES: [&str; 2] = ["absent", "absent_over_time"];
 const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
 /// The most parentheses that are looked into.
 const MAX_DEPTH: usize = 64;
@@ -21,6 +24,9 @@ impl Token<'_> {
         matches!(self, Self::Word(word) if words.iter().any(|it| it.eq_ignore_ascii_case(word)))
     }
 }
+
+/// Selects functions by their name.
+type Filter = fn(&Token<'_>) -> bool;
 
 /// Returns the length of the string, comment, word, comparison or other character with which `text` begins.
 fn length(text: &str, first: char) -> usize {
@@ -69,10 +75,10 @@ fn tokens(text: &str) -> Vec<Token<'_>> {
     tokens
 }
 
-/// Returns the argument if `tokens` are one call of the [`SUMMARIES`].
-fn summarized<'a>(tokens: &[Token<'a>]) -> Option<&'a str> {
+/// Returns the argument if `tokens` are one call of a function that `is_wanted`.
+fn argument<'a>(tokens: &[Token<'a>], is_wanted: Filter) -> Option<&'a str> {
     let is_clause = |it: &Token<'_>| it.is(&["by", "without"]);
-    match tokens.split_first().filter(|(name, _)| name.is(&SUMMARIES))?.1 {
+    match tokens.split_first().filter(|(name, _)| is_wanted(name))?.1 {
         [Token::Group(argument)] => Some(argument),
         [clause, Token::Group(_), Token::Group(argument)]
         | [Token::Group(argument), clause, Token::Group(_)]
@@ -84,8 +90,9 @@ fn summarized<'a>(tokens: &[Token<'a>]) -> Option<&'a str> {
     }
 }
 
-/// Returns the comparisons whose results are the samples of `text`, each with whether it has `bool`.
-fn outermost(text: &str, sees_through_summaries: bool, depth: usize) -> Vec<(&str, bool)> {
+/// Returns the comparisons whose results are the samples of `text`, each with whether it has `bool`. It looks into the calls of the
+/// functions that it `sees_through`.
+fn outermost(text: &str, sees_through: Filter, depth: usize) -> Vec<(&str, bool)> {
     let mut found = Vec::new();
     for mut side in tokens(text).split(|it| it.is(&["or"])) {
         while let [modifier, Token::Group(_), rest @ ..] = side
@@ -102,10 +109,10 @@ fn outermost(text: &str, sees_through_summaries: bool, depth: usize) -> Vec<(&st
                 None
             }
             (_, [Token::Group(inner)]) => Some(*inner),
-            _ => summarized(values).filter(|_| sees_through_summaries),
+            _ => argument(values, sees_through),
         };
         if let Some(inner) = inner.filter(|_| depth < MAX_DEPTH) {
-            found.extend(outermost(inner, sees_through_summaries, depth + 1));
+            found.extend(outermost(inner, sees_through, depth + 1));
         }
     }
     found
@@ -113,18 +120,30 @@ fn outermost(text: &str, sees_through_summaries: bool, depth: usize) -> Vec<(&st
 
 /// Refuses a query whose samples would be misread. One that `has_bounds` returns measurements, and any other 1 or 0.
 pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
-    let filter = outermost(query, true, 0).into_iter().find(|(_, has_bool)| !has_bool);
-    // A summary of comparisons with `bool`, such as their sum, is a measurement.
-    match filter.or_else(|| outermost(query, false, 0).into_iter().find(|_| has_bounds)) {
-        None => Ok(()),
-        Some((operator, _)) if has_bounds => Err(format!(
-            "--query compares with `{operator}`, so --below and --above would not see all measurements: remove that comparison"
-        )),
-        Some((operator, _)) => Err(format!(
+    let found = |sees_through| outermost(query, sees_through, 0);
+    if has_bounds {
+        // A count of what a comparison keeps is a measurement, and so is a summary of comparisons with `bool`.
+        let filters = found(|it| it.is(&SUMMARIES)).into_iter().filter(|(_, has_bool)| !has_bool);
+        return filters.chain(found(|_| false)).next().map_or(Ok(()), |(operator, _)| {
+            Err(format!(
+                "--query compares with `{operator}`, so --below and --above would not see all measurements: remove that comparison"
+            ))
+        });
+    }
+    // Only `absent` says something about all samples that a comparison keeps.
+    let all = found(|it| !it.is(&ABSENCES));
+    if let Some((operator, _)) = all.iter().find(|(_, has_bool)| !has_bool) {
+        return Err(format!(
             "--query compares with `{operator}` without `bool`, which hides the samples that fail: remove the comparison, and give \
              --below or --above"
-        )),
+        ));
     }
+    if all.len() > found(|it| !it.is(&ABSENCES) && !it.is(&COUNTS)).len() {
+        return Err("--query counts the results of a comparison, so it may return 1 while other samples fail: take their `min`, or \
+                    give --below or --above"
+            .to_owned());
+    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -135,6 +154,7 @@ mod tests {
     fn a_comparison_that_decides_the_samples_needs_bool_and_excludes_bounds() {
         // Whether it is accepted without bounds, and with them.
         let (measures, filters, compares) = ([true, true], [false, false], [true, false]);
+        let counts = [false, true];
         for (query, expected) in [
             ("errors", measures),
             ("errors < 0.01", filters),
@@ -167,13 +187,20 @@ mod tests {
             ("sum(errors < 1) without (pod)", filters),
             ("min(ready == bool 1)", measures),
             ("absent(errors > 0.01)", measures),
-            ("count(errors > 0) or vector(0)", measures),
+            ("count(errors > 0) or vector(0)", counts),
+            ("count(ready == 1)", counts),
+            ("count by (zone) (ready == bool 1)", counts),
+            ("group(ready == 1)", counts),
+            ("min(sum(ready == bool 1) by (zone))", counts),
+            ("clamp_max(ready >= 1, 1)", counts),
+            ("count(ready == 0) == bool 0", compares),
+            ("sum(up)", measures),
             ("errors / (requests > 0)", measures),
             ("(a < bool 1) * (b < bool 1)", measures),
             ("latency and requests > 10", measures),
             ("avg(latency and requests > 10)", measures),
             (r#"a{code!="500", b=~"\"<"}"#, measures),
-            ("max_over_time((a > 0)[5m:1m]) # > 1", measures),
+            ("max_over_time((a > 0)[5m:1m]) # > 1", counts),
             ("sum(", measures),
             (") \"", measures),
         ] {

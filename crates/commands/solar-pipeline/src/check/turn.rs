@@ -102,6 +102,13 @@ fn is_untried(state: &RolloutStatus, stage: &str) -> bool {
     !earlier.is_empty() && earlier.iter().all(|it| it.total == 0 || was_skipped(it))
 }
 
+/// Returns whether `stage` is the first in which the revision changes a Target. Its check still counts: the earlier stages run what the
+/// revision gives them, and one Target tries the change before all others.
+fn is_first_to_change(state: &RolloutStatus, stage: &str) -> bool {
+    let earlier = before(state, stage);
+    !earlier.is_empty() && earlier.iter().all(|it| it.done == 0)
+}
+
 /// Returns whether anything suggests that the Release has the `wanted` check, so that its name is no typo.
 fn exists(release: &Release, status: &ReleaseStatus, wanted: &CheckReference) -> bool {
     let mut stages = release.spec.rollout.iter().flat_map(|it| &it.stages);
@@ -115,6 +122,8 @@ fn exists(release: &Release, status: &ReleaseStatus, wanted: &CheckReference) ->
 pub(super) struct Turn {
     pub check: CheckReference,
     pub attempt: i32,
+    /// Whether the change has reached no Target, because it leaves the earlier stages as they are.
+    pub precedes_change: bool,
 }
 
 /// Succeeds once the Release has the `wanted` version of its chart. What has become of an earlier version does not matter.
@@ -172,7 +181,10 @@ pub(super) fn due(release: &Release, wanted: &CheckReference) -> Result<Turn, Ha
                  judge the earlier revision. To go on without a test, record the result with --revision {revision} --pass"
             ));
         }
-        [only] => return Ok(Turn { check: (*only).clone(), attempt: attempt(status, only) }),
+        [only] => {
+            let precedes_change = staged.is_some_and(|it| is_first_to_change(it, &only.stage));
+            return Ok(Turn { check: (*only).clone(), attempt: attempt(status, only), precedes_change });
+        }
         several => {
             let flags: Vec<_> = several
                 .iter()
@@ -356,6 +368,19 @@ mod tests {
     }
 
     #[test]
+    fn a_test_is_known_to_miss_a_change_that_no_earlier_target_has() {
+        for (words, expected) in [
+            ("AwaitingCheck done=canary returned open=eu", false),
+            ("AwaitingCheck done=canary unchanged open=eu", true),
+            ("AwaitingCheck open=canary", false),
+            ("AwaitingCheck open=all unstaged", false),
+        ] {
+            let check = CheckReference { name: "smoke".into(), ..Default::default() };
+            assert_eq!(due(&release(words), &check).unwrap().precedes_change, expected, "{words}");
+        }
+    }
+
+    #[test]
     fn a_result_only_counts_while_its_revision_and_scope_stay() {
         for (words, expected) in [
             ("Paused open=eu", "Ok"),
@@ -367,7 +392,8 @@ mod tests {
             ("Withdrawn withdrawn", "Stopped"),
             ("AwaitingCheck open=eu resumed", "withdrawn and resumed"),
         ] {
-            let turn = Turn { check: serde_json::from_value(check("eu")).unwrap(), attempt: 1 };
+            let check = serde_json::from_value(check("eu")).unwrap();
+            let turn = Turn { check, attempt: 1, precedes_change: false };
             let found = format!("{:?}", still_counts(&release(words), &turn));
             assert!(found.contains(expected), "{words}: {found}");
         }

@@ -107,9 +107,30 @@ impl Checkout {
         if path.exists() {
             return Ok(solar_input::text(&path).ok());
         }
-        let name = format!("HEAD:{}", file.display());
+        self.text_in("HEAD", file).await
+    }
+
+    /// Returns the files that differ between the commit `base` and HEAD, and have one of the `words` in `commit`.
+    pub(crate) async fn changed_with(
+        &self,
+        base: &str,
+        commit: &str,
+        words: &[&str],
+    ) -> Result<Vec<String>, String> {
+        let diff = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", base, "HEAD", "--"];
+        let changed = self.ask(async |git| git.ask(&diff).await).await?.unwrap_or_default();
+        let mut search = vec!["grep", "-z", "--files-with-matches", "--word-regexp", "--fixed-strings"];
+        search.extend(words.iter().flat_map(|it| ["-e", it]).chain(["--no-color", commit, "--"]));
+        let found = self.ask(async |git| git.ask(&search).await).await?.unwrap_or_default();
+        let found: BTreeSet<_> = found.split('\0').filter_map(|it| Some(it.split_once(':')?.1)).collect();
+        Ok(changed.split('\0').filter(|it| found.contains(it)).map(str::to_owned).collect())
+    }
+
+    /// Returns the text of `file` in `commit`. `None` if it is no text.
+    pub(crate) async fn text_in(&self, commit: &str, file: &Path) -> Result<Option<String>, String> {
+        let name = format!("{commit}:{}", file.display());
         let bytes = self.ask(async |git| git.run(&["cat-file", "blob", &name]).await).await?;
-        Ok(String::from_utf8(bytes).ok())
+        Ok(solar_input::decode(&bytes).ok())
     }
 
     /// Returns whether the commit `base` lacks `file`. Says yes if git cannot tell.

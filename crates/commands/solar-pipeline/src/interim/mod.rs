@@ -3,6 +3,7 @@
 //! The labels and the userdata of a Target change at once, but it keeps its revision until its stage. So for a while, the old
 //! revision meets the new Target. `plan` and `apply` both ask here whether the result is the old or the new state.
 
+mod halves;
 #[cfg(test)]
 mod tests;
 
@@ -19,6 +20,8 @@ use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Settings, flatten};
+
+pub use self::halves::{Moment, detours};
 
 /// The most Targets or values that a sentence names.
 const MAX_NAMED: usize = 5;
@@ -65,6 +68,8 @@ enum State {
     Unprepared(BTreeSet<String>),
     /// The Target asks for a variant that only the new chart has.
     WithoutVariant,
+    /// Its revision does without what the Target has lost, but the open rollout may still bring one that does not.
+    Unsettled,
 }
 
 /// The content of a Release or a revision.
@@ -94,9 +99,7 @@ impl<'a> Recipe<'a> {
 
     /// As [`Self::merged`], by their paths.
     fn values(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
-        let mut settings = Settings::new();
-        flatten("values.", &self.merged(release, facts)?, &mut settings);
-        Some(settings)
+        self.merged(release, facts).map(|it| by_path(&it))
     }
 
     /// Returns the name of the variant that the Target asks for.
@@ -131,6 +134,12 @@ fn identity(spec: &ReleaseSpec) -> String {
 
 fn without_values(spec: &ReleaseSpec) -> ReleaseSpec {
     ReleaseSpec { values: None, overrides: Vec::new(), values_from_target: Vec::new(), ..spec.clone() }
+}
+
+fn by_path(values: &JsonObject) -> Settings {
+    let mut settings = Settings::new();
+    flatten("values.", values, &mut settings);
+    settings
 }
 
 fn differing(one: &Settings, other: &Settings) -> BTreeSet<String> {
@@ -182,6 +191,23 @@ impl<'a> Step<'a> {
                 // Otherwise Helm installs nothing until the stage.
                 None => running.variants.has("default") == Some(true),
             }
+    }
+
+    /// As [`Self::decide`], for a Target that may get one of the `others` before the commit's revision: with its batch, or by an undo.
+    fn decide_all(
+        &self,
+        running: &Recipe<'_>,
+        others: &[Recipe<'_>],
+        before: Option<Facts<'_>>,
+        after: Facts<'_>,
+    ) -> State {
+        let state = self.decide(running, before, after);
+        let is_broken = |it| matches!(self.decide(it, before, after), State::Foreign(_) | State::Held);
+        let has_no_effect = |before| running.merged(self.name, before) == running.merged(self.name, after);
+        if state == State::Harmless && others.iter().any(is_broken) && before.is_some_and(has_no_effect) {
+            return State::Unsettled;
+        }
+        state
     }
 
     /// Decides for a Target that has the revision `running`, or gets it if it had no state `before`.
@@ -263,6 +289,9 @@ impl Findings {
         if step.extent != Extent::Nothing && stable_spec.is_some_and(|it| identity(it) == identity(wanted)) {
             return;
         }
+        let others: Vec<_> = (stable_spec.map(|it| Recipe::of(it, Variants::default())).into_iter())
+            .chain([Recipe::of_release(stored)])
+            .collect();
         let mut found = BTreeMap::<_, Vec<_>>::new();
         for (before, after) in targets {
             let installed = before.and_then(|it| rollout::installed(cache, name, &it.target.meta.name));
@@ -280,7 +309,10 @@ impl Findings {
                 };
                 Recipe::of(spec, cache.revisions.get(name).map(|it| it.variants.clone()).unwrap_or_default())
             });
-            found.entry(step.decide(running, before, after)).or_default().push(&after.target.meta.name);
+            found
+                .entry(step.decide_all(running, &others, before, after))
+                .or_default()
+                .push(&after.target.meta.name);
         }
         for (state, targets) in found {
             self.add(name, &state, &listed_grouped(&targets, MAX_NAMED), is_staged);
@@ -304,6 +336,12 @@ impl Findings {
             State::Early => {
                 return self.bypasses.push(format!(
                     "new labels or userdata give {targets} the new values of Release {release} at once: this bypasses the stages"
+                ));
+            }
+            State::Unsettled => {
+                return self.dangers.push(format!(
+                    "Release {release} could get into neither its old nor its new state on {targets}. Its rollout is open, and may \
+                     still bring a revision that needs the old labels or userdata. {IN_ORDER}"
                 ));
             }
             State::Held => ("needs a label or userdata that is gone, so it is held".to_owned(), IN_ORDER),

@@ -12,6 +12,15 @@ fn spec(text: &str) -> ReleaseSpec {
     serde_json::from_value(spec).unwrap()
 }
 
+/// Returns a Release from a spec, and the names of its variants.
+fn with_variants((text, variants): (&str, &str)) -> api::Release {
+    let mut release = api::Release::new("web", spec(text));
+    let listed: BTreeMap<_, _> = variants.split_whitespace().zip(0..).collect();
+    let annotation = (api::names::SOURCE_VARIANTS_ANNOTATION.to_owned(), json!(listed).to_string());
+    release.metadata.annotations = (!listed.is_empty()).then(|| [annotation].into());
+    release
+}
+
 /// The text is both the labels and the userdata.
 fn target(text: &str) -> (CachedTarget, JsonObject) {
     let metadata = json!({ "namespace": "n", "name": "prod", "labels": yaml(text) });
@@ -76,14 +85,7 @@ fn the_running_revision_with_the_new_target_must_give_the_old_or_the_new_state()
 
 #[test]
 fn a_target_must_not_ask_for_a_variant_before_that_has_reached_it() {
-    let with = |variants: &str| {
-        let mut release =
-            api::Release::new("web", spec("valuesFromTarget: [{from: labels.env, to: variant}]"));
-        let listed: BTreeMap<_, _> = variants.split(' ').zip(0..).collect();
-        release.metadata.annotations =
-            Some([(api::names::SOURCE_VARIANTS_ANNOTATION.to_owned(), json!(listed).to_string())].into());
-        release
-    };
+    let with = |variants| with_variants(("valuesFromTarget: [{from: labels.env, to: variant}]", variants));
     for (running, wanted, before, after, is_danger) in [
         ("default a", "default a b", None, "env: b", true),
         ("default a", "default a b", Some("env: a"), "env: b", true),
@@ -130,5 +132,61 @@ fn only_a_change_that_waits_for_its_stage_is_a_danger() {
         );
         assert_eq!((found.dangers.len(), found.warnings.len()), expected, "{stored} {wanted} {stable}");
         assert!(!format!("{found:?}").contains("orders"), "{found:?}");
+    }
+}
+
+#[test]
+fn half_a_commit_must_leave_each_value_old_or_new() {
+    let (a, b) = (&*selects("a"), &*selects("b"));
+    let (moved, scaled) = ("values: {db: orders}", &*format!("{a}, values: {{db: test, size: 2}}"));
+    let (asks, unbound) = ("valuesFromTarget: [{from: labels.a, to: variant}]", "-");
+    let [few, more, renamed] = ["x", "x w", "w"].map(|it| format!("{asks} | default {it}"));
+    // The Release with its variants, and the Target: before the commit, after this job, and after the other one.
+    for (releases, targets, expected) in [
+        ([a, b, b], ["a: live", "a: live", "b: live"], "db"),
+        ([a, a, b], ["a: live", "b: live", "b: live"], "db"),
+        ([a, b, b], ["a: live", "a: live", "a: live, b: live"], "db"),
+        ([a, a, b], ["a: live", "a: live, b: live", "a: live, b: live"], ""),
+        ([a, a, moved], ["a: live", "", ""], "db"),
+        ([a, moved, moved], ["a: live", "a: live", ""], ""),
+        ([a, a, scaled], ["", "a: live", "a: live"], ""),
+        ([a, a, scaled], [unbound, "a: live", "a: live"], ""),
+        ([a, a, b], [unbound, "b: live", "b: live"], "db"),
+        ([b, b, b], [unbound, "", "b: live"], "db"),
+        ([a, a, a], ["", unbound, ""], "Removed"),
+        ([a, a, a], [unbound, "", unbound], "Installed"),
+        ([a, a, a], ["", "", unbound], ""),
+        ([a, a, a], [unbound, unbound, ""], ""),
+        ([&few, &few, &more], ["a: x", "a: w", "a: w"], "variant"),
+        ([&few, &few, &more], [unbound, "a: w", "a: w"], "variant"),
+        ([&few, &few, &more], [unbound, "a: z", "a: z"], ""),
+        ([&few, &more, &more], ["a: x", "a: x", "a: w"], ""),
+        ([&few, &renamed, &renamed], ["a: x", "a: x", "a: w"], "variant"),
+    ] {
+        let all = releases.map(|it| with_variants(it.split_once(" | ").unwrap_or((it, ""))));
+        let (recipes, bound) =
+            (all.each_ref().map(Recipe::of_release), targets.map(|it| (it != unbound).then(|| target(it))));
+        let pairs = [0, 1, 2].map(|at| Some((&recipes[at], facts(bound[at].as_ref()?))));
+        let found = halves::detour(&ObjectName::new("n", "web"), pairs).map(|it| format!("{it:?}"));
+        let found = found.unwrap_or_default().replace("Values({\"values.", "").replace("\"})", "");
+        assert_eq!(found, expected, "{releases:?} {targets:?}");
+    }
+}
+
+#[test]
+fn a_label_stays_while_the_open_rollout_may_bring_a_revision_that_needs_it() {
+    // The labels that the running, the other and the wanted revision select, and those of the Target before and after.
+    for (keys, before, after, expected) in [
+        (["b", "a", "b"], "a: live, b: live", "b: live", State::Unsettled),
+        (["b", "b", "b"], "a: live, b: live", "b: live", State::Harmless),
+        (["a", "b", "a"], "a: live", "a: live, b: live", State::Harmless),
+        (["a", "b", "b"], "a: live, b: live", "", State::Harmless),
+    ] {
+        let (name, specs) = (ObjectName::new("n", "web"), keys.map(|it| spec(&selects(it))));
+        let [running, other, wanted] = specs.each_ref().map(|it| Recipe::of(it, Variants::default()));
+        let (step, old, new) =
+            (Step::new(&name, &specs[2], wanted, Vec::new()), target(before), target(after));
+        let state = step.decide_all(&running, &[other], Some(facts(&old)), facts(&new));
+        assert_eq!(state, expected, "{keys:?}, {before} to {after}");
     }
 }

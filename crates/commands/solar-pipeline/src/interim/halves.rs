@@ -1,0 +1,95 @@
+//! What a Target runs between the jobs of two sets, if one commit changes both a Release and what that reads of the Target.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use solar_api::Release;
+use solar_core::naming::object::ObjectName;
+use solar_core::reporting::wording::listed_grouped;
+use solar_rollout::diff::Settings;
+
+use super::{Facts, MAX_NAMED, Recipe, differing};
+
+/// A Release and its Targets at one moment.
+pub struct Moment<'a> {
+    /// `None` before it is created.
+    pub release: Option<&'a Release>,
+    /// The Targets that it is bound to.
+    pub bound: BTreeMap<&'a ObjectName, Facts<'a>>,
+}
+
+/// What half a commit does to a Target, and the whole commit does not.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Detour {
+    Removed,
+    Installed,
+    Values(BTreeSet<String>),
+}
+
+impl Recipe<'_> {
+    /// As [`Self::values`], but `variant` is the one that the chart picks.
+    fn effective(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
+        let mut values = self.merged(release, facts)?;
+        if self.variants.has(values.get("variant").and_then(|it| it.as_str()).unwrap_or_default())
+            == Some(false)
+        {
+            values.insert("variant".to_owned(), "default".into());
+        }
+        Some(super::by_path(&values))
+    }
+}
+
+/// A Target and its Release, or `None` while they are not bound.
+pub(super) type Pair<'a> = Option<(&'a Recipe<'a>, Facts<'a>)>;
+
+/// Decides from the pair before the commit, after half of it, and after all of it.
+pub(super) fn detour(name: &ObjectName, [before, half, whole]: [Pair<'_>; 3]) -> Option<Detour> {
+    let values = |(recipe, facts): (&Recipe<'_>, Facts<'_>)| recipe.effective(name, facts);
+    let (half, whole) = match (before, half, whole) {
+        (Some(_), None, Some(_)) => return Some(Detour::Removed),
+        (None, Some(_), None) => return Some(Detour::Installed),
+        (_, Some(half), Some(whole)) => (half, whole),
+        _ => return None,
+    };
+    // A Target that lacks a required value is held, and keeps what it runs.
+    let interim = values(half)?;
+    let mut paths = differing(&interim, &values(whole)?);
+    if let Some(old) = before.and_then(values) {
+        paths = &paths & &differing(&old, &interim);
+    } else if half.1.is_like(&whole.1) {
+        // A new Target may begin with the old values of its peers, but not without those that are meant for it.
+        let mut meant = whole.0.only_selected(half.0, whole.1.target, &[]);
+        meant.extend(half.0.only_selected(whole.0, whole.1.target, &[]));
+        paths.retain(|it| meant.contains_key(it) || it == "values.variant");
+    }
+    (!paths.is_empty()).then_some(Detour::Values(paths))
+}
+
+/// Returns a sentence for each group of Targets on which the Release `name` takes a detour. The `moments` are those of [`detour`], and
+/// `sets` names the other half of the commit.
+pub fn detours(name: &ObjectName, moments: &[Moment<'_>; 3], sets: &str) -> Vec<String> {
+    let recipes = moments.each_ref().map(|it| it.release.map(Recipe::of_release));
+    let mut found = BTreeMap::<_, Vec<_>>::new();
+    for target in moments.iter().flat_map(|it| it.bound.keys().copied()).collect::<BTreeSet<_>>() {
+        let pairs = [0, 1, 2].map(|at| recipes[at].as_ref().zip(moments[at].bound.get(target).copied()));
+        if let Some(detour) = detour(name, pairs) {
+            found.entry(detour).or_default().push(target);
+        }
+    }
+    let sentence = |(detour, targets): (Detour, Vec<&ObjectName>)| {
+        let targets = listed_grouped(&targets, MAX_NAMED);
+        let result = match detour {
+            Detour::Removed => format!("be removed from {targets}"),
+            Detour::Installed => format!("be installed on {targets}"),
+            Detour::Values(paths) => format!(
+                "give {targets} neither the old nor the new {}",
+                listed_grouped(&Vec::from_iter(&paths), MAX_NAMED)
+            ),
+        };
+        format!(
+            "the commit also changes set {sets}, and without that part, Release {name} would {result}. Run the job of that set first, \
+             and then repeat this one. If that job is refused, too, keep the old labels, userdata and variants beside the new ones, \
+             and remove them in a later commit"
+        )
+    };
+    found.into_iter().map(sentence).collect()
+}
