@@ -7,10 +7,14 @@ fn target(team: &Team, name: &str, labels: &str) {
     team.repository.write(&format!("clusters/{name}.yaml"), text);
 }
 
-/// Runs the job of the Targets.
-fn clusters(team: &Team) -> Ended {
+/// Runs the job of a set with an account that may read the record of the other.
+fn job(team: &Team, set: &str) -> Ended {
     let admin = team.cluster.path("kubeconfig");
-    team.run(&format!("apply -f clusters --name clusters --prune --kubeconfig {}", admin.display()))
+    team.run(&format!("apply -f {set} --name {set} --prune --kubeconfig {}", admin.display()))
+}
+
+fn clusters(team: &Team) -> Ended {
+    job(team, "clusters")
 }
 
 /// Renames a label on the Target and in the files that `write` makes for its key.
@@ -30,7 +34,7 @@ fn rename(case: &str, cause: &str, write: impl Fn(&Team, &str)) {
     team.apply("").is_refused(&[cause, "/clusters", "--allow-mixed-state"]);
 
     commit("env: live, tier: live", "tier");
-    team.apply("").is_refused(&[cause, "Run the job of that set first"]);
+    team.apply("").is_refused(&[cause, "Run the job of that set"]);
     clusters(&team).gives(0, &["1 changed"]);
     team.apply("").gives(0, &["1 changed"]);
 }
@@ -85,4 +89,87 @@ fn a_new_target_waits_for_the_variant_that_another_set_adds() {
     team.repository.commit("Add its Target");
     clusters(&team).is_refused(&["lacks the variant that the Target asks for"]);
     team.apply(&team.push_flags()).gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_selector_waits_for_the_label_of_an_earlier_commit() {
+    let Some(team) = Team::new("sets-late") else { return };
+    target(&team, "prod", "env: live");
+    team.release("web", &selector("env"));
+    team.repository.commit("Start");
+    clusters(&team).gives(0, &[]);
+    job(&team, "fleet").gives(0, &[]);
+
+    target(&team, "prod", "env: live, tier: live");
+    team.repository.commit("Add a label, whose job does not run");
+    job(&team, "fleet").gives(0, &[]);
+    team.release("web", &selector("tier"));
+    team.repository.commit("Use it");
+    job(&team, "fleet").is_refused(&["would be removed from"]);
+    clusters(&team).gives(0, &["1 changed"]);
+    job(&team, "fleet").gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_selection_only_leaves_one_set_when_the_other_has_it() {
+    let Some(team) = Team::new("sets-move") else { return };
+    let profile = manifest("Profile", "live", &format!("releaseRef: {{name: web}}, {}", selector("env")));
+    target(&team, "prod", "env: live");
+    team.release("web", &selector("env"));
+    team.repository.commit("Start");
+    clusters(&team).gives(0, &[]);
+    team.apply("").gives(0, &[]);
+
+    team.release("web", "");
+    team.repository.write("clusters/live.yaml", profile);
+    team.repository.commit("Select with a Profile");
+    team.apply("").is_refused(&["would be removed from"]);
+    clusters(&team).gives(0, &["1 created"]);
+    team.apply("").gives(0, &["1 changed"]);
+
+    team.repository.git(&["revert", "--no-edit", "HEAD"]);
+    clusters(&team).is_refused(&["would be removed from"]);
+    team.apply("").gives(0, &["1 changed"]);
+    clusters(&team).gives(0, &["1 pruned"]);
+}
+
+#[test]
+fn a_hotfix_is_no_change_of_the_other_set() {
+    let Some(team) = Team::new("sets-hotfix") else { return };
+    let spec = "componentVersionRef: {name: app}, targetSelector: {}, rollout: {}, values: {image: a}, \
+                valuesFromTarget: [{from: labels.size, to: size}]";
+    team.write("Release", "web", spec);
+    target(&team, "prod", "size: small");
+    team.repository.commit("Start");
+    clusters(&team).gives(0, &[]);
+    team.apply("").gives(0, &[]);
+
+    team.patch("web", "spec: {values: {image: b}}");
+    team.repository.write("fleet/web.yaml", format!("# The shop\n{}", manifest("Release", "web", spec)));
+    target(&team, "prod", "size: large");
+    team.repository.commit("Add a comment, and grow");
+    clusters(&team).gives(0, &["1 changed"]);
+}
+
+#[test]
+fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
+    let Some(team) = Team::new("sets-blind") else { return };
+    // The Target is in a namespace in which the account has no rights.
+    let commit = |labels: &str, key: &str| {
+        target(&team, "prod, namespace: platform", labels);
+        let overrides = format!("overrides: [{{{}, values: {{db: orders}}}}]", selector(key));
+        team.release("web", &overrides);
+        team.repository.commit("Edit");
+    };
+    team.write(
+        "ReleaseBinding",
+        "prod",
+        "releaseRef: {name: web}, targetRef: {name: prod, namespace: platform}",
+    );
+    commit("env: live", "env");
+    team.apply("").gives(0, &["2 created"]);
+    commit("tier: live", "tier");
+    team.apply("").is_refused(&["platform/prod neither the old nor the new values.db"]);
+    commit("env: live, tier: live", "tier");
+    team.apply("").gives(0, &["1 changed"]);
 }

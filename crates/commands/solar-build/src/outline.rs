@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
-use crate::defaults::Finder;
+use crate::defaults::{self, Finder};
 use crate::parallel::lock;
 use crate::programs::Programs;
 use crate::release::{Origin, Request};
@@ -17,41 +17,44 @@ use crate::root::Root;
 use crate::{Access, helm};
 
 /// A Release without its chart.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Outline {
     /// Its spec, with the defaults and the values files.
     pub spec: Value,
     /// The value of the annotation that lists its variants.
     pub variants: Option<String>,
-    /// The further files that have gone into the spec.
+    /// The further files that have gone into the spec, from the top.
     pub files: BTreeSet<PathBuf>,
 }
 
 /// Reads the `releases`, each with the path of its file from the `top` of a checkout. One that no build would accept gives `None`.
 pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<Outline>>, String> {
     let read_all = || {
-        let programs = Programs::new(Duration::ZERO, CancellationToken::new())?;
-        Ok(releases.iter().map(|(file, release)| read(top, &programs, file, release)).collect())
+        let context = Context {
+            root: Root::new(top.to_owned(), BTreeSet::new(), BTreeSet::new()),
+            programs: &Programs::new(Duration::ZERO, CancellationToken::new())?,
+            access: Access::default(),
+            dependencies: helm::Dependencies::default(),
+            values_files: Mutex::default(),
+            used: Mutex::default(),
+            warnings: Mutex::default(),
+        };
+        let mut finder = Finder::new(&context.root, Some(top));
+        Ok(releases.iter().map(|(file, release)| read(&context, &mut finder, file, release)).collect())
     };
     // The runtime of `Programs` must not end in an async task.
     std::thread::scope(|scope| scope.spawn(read_all).join())
         .unwrap_or_else(|it| std::panic::resume_unwind(it))
 }
 
-fn read(top: &Path, programs: &Programs, file: &Path, release: &Value) -> Option<Outline> {
-    let context = Context {
-        root: Root::new(top.to_owned(), BTreeSet::new(), BTreeSet::new()),
-        programs,
-        access: Access::default(),
-        dependencies: helm::Dependencies::default(),
-        values_files: Mutex::default(),
-        used: Mutex::default(),
-        warnings: Mutex::default(),
-    };
-    let real = top.join(file);
+fn read(context: &Context<'_>, finder: &mut Finder<'_>, file: &Path, release: &Value) -> Option<Outline> {
+    let real = context.root.path().join(file);
     let origin = Origin { name: file.display().to_string(), folder: real.parent()?.to_owned(), real };
-    let merged = Finder::new(&context.root, Some(top)).merge(&origin, release.clone())?;
-    let (spec, variants) = Request::read(&context, &origin, merged, None).into_outline()?;
-    let files = std::mem::take(&mut lock(&context.root.reads).files);
-    Some(Outline { spec, variants, files })
+    let merged = finder.merge(&origin, release.clone())?;
+    let defaults = merged["metadata"]["annotations"][defaults::ANNOTATION].as_str().map(str::to_owned);
+    let outline = Request::read(context, &origin, merged, None).into_outline();
+    let values_files = std::mem::take(&mut *lock(&context.values_files));
+    let files =
+        values_files.iter().map(|it| context.root.show(it)).chain(defaults).map(PathBuf::from).collect();
+    outline.map(|(spec, variants)| Outline { spec, variants, files })
 }

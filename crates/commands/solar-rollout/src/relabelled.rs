@@ -61,25 +61,21 @@ impl Subject<'_> {
         if heirs(only_in(earlier, current), earlier, current).is_empty() {
             return Ok(());
         }
-        let doubt = match self.labels().await {
-            Ok(targets) => {
-                let losers = Vec::from_iter(losers(earlier, current, &targets));
-                if losers.is_empty() {
-                    return Ok(());
-                }
-                let losers = listed_grouped(&losers, MAX_NAMED);
-                format!(
-                    "labels that no Target has now, so {losers} would lose its values. First give the old labels back"
-                )
-            }
-            Err(why) => format!(
-                "other labels, which the Targets may have lost ({why}). First make sure that they have the old labels"
-            ),
-        };
+        let stays = format!("Release {} stays as it is: an override of revision {id} selects", self.name);
+        let targets = self.labels().await.map_err(|why| {
+            format!(
+                "{stays} other labels, which the Targets may have lost ({why}). `rollout diff` shows them. If they are still there, \
+                 add --to-revision {id}"
+            )
+        })?;
+        let losers = Vec::from_iter(losers(earlier, current, &targets));
+        if losers.is_empty() {
+            return Ok(());
+        }
         Err(format!(
-            "Release {} stays as it is: an override of revision {id} selects {doubt}, which `rollout diff` shows. To return in any \
-             case, add --to-revision {id}",
-            self.name
+            "{stays} labels that no Target has now, so {} would lose its values. First give the old labels back, which `rollout diff` \
+             shows. To return without them, add --to-revision {id}",
+            listed_grouped(&losers, MAX_NAMED)
         ))
     }
 

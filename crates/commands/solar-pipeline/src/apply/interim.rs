@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value;
+use solar_api::names::SOURCE_VARIANTS_ANNOTATION;
 use solar_api::{self as api, JsonObject};
 use solar_core::naming::object::ObjectName;
 use solar_core::naming::selector;
@@ -18,20 +19,34 @@ use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
 use super::Job;
-use super::other_sets::{self, Relabelling};
+use super::other_sets::{ByName, OtherSets};
 use crate::effect::Edit;
 use crate::interim::{self, Facts, Findings, Moment, Revisions};
-use crate::record::Record;
 
-/// Returns whether an edit changes what Releases read of a Target, or may bind a Release to further Targets.
+const IN_TWO: &str =
+    "keep the old labels, userdata and variants beside the new ones, and remove them in a later commit";
+
+/// Returns whether an edit changes what Releases read of a Target, or which Targets they are bound to.
 fn may_matter(Edit { key, before, after }: &Edit<'_>) -> bool {
     let differs = |path| after.is_some_and(|it| it.pointer(path) != before.and_then(|it| it.pointer(path)));
     match key.own_kind() {
         Some("Target") => differs("/metadata/labels") || differs("/spec/userdata"),
         Some("Release") => before.is_some() && differs("/spec/targetSelector"),
-        Some("Profile" | "ReleaseBinding") => differs("/spec"),
+        Some("Profile" | "ReleaseBinding") => after.is_none() || differs("/spec"),
         _ => false,
     }
+}
+
+/// Returns whether an edit changes how a Release reads its Targets.
+fn reads_differently(Edit { key, before, after }: &Edit<'_>) -> bool {
+    let rules = |release: Option<&Value>| {
+        let (spec, annotations) = (release?.get("spec")?, &release?["metadata"]["annotations"]);
+        let selectors = spec["overrides"].as_array().into_iter().flatten().map(|it| &it["targetSelector"]);
+        let others =
+            [&spec["targetSelector"], &spec["valuesFromTarget"], &annotations[SOURCE_VARIANTS_ANNOTATION]];
+        Some(selectors.chain(others).cloned().collect::<Vec<_>>())
+    };
+    key.own_kind() == Some("Release") && after.is_some() && rules(*before) != rules(*after)
 }
 
 /// The objects that decide which values a Target gets.
@@ -81,6 +96,15 @@ impl Objects {
         }
     }
 
+    /// Returns the objects with `others` in the place of their own.
+    fn with(&self, others: &ByName) -> Self {
+        let mut objects = self.clone();
+        for ((kind, name), object) in others {
+            objects.set(kind, name.clone(), Raw::from_json(&object.to_string()).ok().as_ref());
+        }
+        objects
+    }
+
     /// Returns the objects after the `edits`.
     fn edited(&self, edits: &[&Edit<'_>]) -> Self {
         let mut objects = self.clone();
@@ -111,12 +135,11 @@ impl Objects {
 /// What the management cluster has, as far as the account may read it.
 struct Stored<'a> {
     job: &'a Job<'a>,
-    relabelling: &'a Relabelling,
     snapshot: Snapshot,
     objects: Objects,
     revisions: Revisions,
-    /// The next state of the Targets and Profiles of other sets, with the set.
-    awaited: BTreeMap<(&'static str, ObjectName), (String, Raw)>,
+    /// The Targets, and the Profiles and bindings that are among the `objects`.
+    selection: ByName,
 }
 
 impl Stored<'_> {
@@ -129,8 +152,14 @@ impl Stored<'_> {
             if kind == "ReleaseRevision" {
                 this.revisions.extend(raw.parse().map(|it| (raw.name(), interim::content_of(&it))));
             }
-            let next = this.relabelling.next(job, kind, raw);
-            this.awaited.extend(next.map(|it| ((kind, raw.name()), it)));
+            let is_written = match kind {
+                "Profile" => this.objects.profiles.contains_key(&raw.name()),
+                "ReleaseBinding" => this.objects.bindings.contains_key(&raw.name()),
+                _ => kind == "Target",
+            };
+            if is_written {
+                this.selection.extend(serde_json::from_str(raw.json()).map(|it| ((kind, raw.name()), it)));
+            }
         };
         for namespace in namespaces {
             let source = Source::new(job.client.clone(), Some(namespace));
@@ -180,8 +209,12 @@ impl Stored<'_> {
 }
 
 /// Returns an error for each group of Targets that the `edits` leave in neither state.
-pub(super) async fn refusals(job: &Job<'_>, record: &Record, edits: &[Edit<'_>]) -> Vec<String> {
-    match Box::pin(dangers(job, record, edits)).await {
+pub(super) async fn refusals(
+    job: &Job<'_>,
+    others: Option<OtherSets<'_>>,
+    edits: &[Edit<'_>],
+) -> Vec<String> {
+    match Box::pin(dangers(job, others, edits)).await {
         Ok(all) => {
             all.iter().map(|it| format!("{it}. To apply it as it is, add --allow-mixed-state")).collect()
         }
@@ -189,46 +222,65 @@ pub(super) async fn refusals(job: &Job<'_>, record: &Record, edits: &[Edit<'_>])
     }
 }
 
-async fn dangers(job: &Job<'_>, record: &Record, edits: &[Edit<'_>]) -> Result<Vec<String>, String> {
+async fn dangers(
+    job: &Job<'_>,
+    mut others: Option<OtherSets<'_>>,
+    edits: &[Edit<'_>],
+) -> Result<Vec<String>, String> {
     let edits: Vec<_> = edits.iter().filter(|it| it.key.own_kind().is_some()).collect();
     let changes_targets = edits.iter().any(|it| may_matter(it));
-    let relabelling = match job.origin.checkout.as_ref().zip(record.last_commit()) {
-        Some((checkout, base)) if changes_targets || edits.iter().any(|it| it.key.kind == "Release") => {
-            Relabelling::since(checkout, base, &edits).await?
+    let is_shared = match &others {
+        Some(others) if changes_targets || edits.iter().any(|it| reads_differently(it)) => {
+            others.may_select().await?
         }
-        _ => Relabelling::default(),
+        _ => false,
     };
-    if !changes_targets && relabelling.is_empty() {
+    if !changes_targets && !is_shared {
         return Ok(Vec::new());
     }
-    let (snapshot, objects, revisions, awaited) = Default::default();
-    let mut stored = Stored { job, relabelling: &relabelling, snapshot, objects, revisions, awaited };
+    let (snapshot, objects, revisions, selection) = Default::default();
+    let mut stored = Stored { job, snapshot, objects, revisions, selection };
     let namespaces = edits.iter().map(|it| it.key.object_name().namespace.clone()).collect();
     let namespaces = stored.read_releases(namespaces).await?;
     let releases = &stored.objects.releases;
-    let anticipated = other_sets::anticipate(job, releases).await?;
+    let anticipated = match &mut others {
+        Some(others) => others.releases(releases).await?,
+        None => BTreeMap::new(),
+    };
     let has_stages = (stored.objects.edited(&edits).releases.iter())
         .any(|(name, it)| it.spec.rollout.is_some() && releases.contains_key(name));
-    if !has_stages && anticipated.is_empty() && relabelling.is_empty() {
+    if !has_stages && anticipated.is_empty() && !is_shared {
         return Ok(Vec::new());
     }
     stored.read_targets(&namespaces).await?;
 
-    let Stored { snapshot: Snapshot { cache, .. }, objects: before, revisions, awaited, .. } = &stored;
-    let mut sets: BTreeSet<_> =
-        anticipated.values().filter_map(|it| other_sets::other_set(job, &it.metadata)).collect();
+    let Stored { snapshot: Snapshot { cache, .. }, objects: before, revisions, selection, .. } = &stored;
     let mut whole = before.clone();
     whole.releases.extend(anticipated);
-    for ((kind, name), (set, raw)) in awaited {
-        whole.set(kind, name.clone(), Some(raw));
-        sets.insert(set.clone());
+    if let Some(others) = others.as_mut().filter(|_| is_shared) {
+        if before.targets.is_empty() {
+            let bound = cache.release_bindings.iter().map(|it| &it.target).collect();
+            return Ok(in_any_order(before, &edits, &others.in_git(bound).await?));
+        }
+        whole = whole.with(&others.selection(selection).await?);
     }
     let states = [before, &before.edited(&edits), &whole.edited(&edits)];
     let found = before_stages((cache, revisions), states);
+    let sets = others.map(|it| Vec::from_iter(it.awaited)).unwrap_or_default();
     if !found.is_empty() || sets.is_empty() {
         return Ok(found);
     }
-    Ok(between_jobs(cache, states, &Vec::from_iter(sets).join(" and ")))
+    let found =
+        states[1].releases.keys().flat_map(|it| detours(it, &profile::scope(cache, &it.namespace), states));
+    let sets = sets.join(" and ");
+    let advice = format!(
+        "Run the job of that set first, and then repeat this one. If that job is refused, too, {IN_TWO}"
+    );
+    Ok(found
+        .map(|it| {
+            format!("set {sets} has yet to apply its part of the commit, and without that, {it}. {advice}")
+        })
+        .collect())
 }
 
 /// Returns the dangers for Targets that wait for their stage. The objects are those before the run, after it, and after the jobs of
@@ -252,15 +304,22 @@ fn before_stages(
     findings.dangers.iter().map(|it| format!("{it}. {advice}")).collect()
 }
 
-/// Returns the dangers of the time until the jobs of the other `sets` have run.
-fn between_jobs(cache: &Cache, states: [&Objects; 3], sets: &str) -> Vec<String> {
-    let of_release = |name: &ObjectName| {
-        let scope = profile::scope(cache, &name.namespace);
-        let moments = states.map(|it| Moment {
-            release: it.releases.get(name).map(|it| &**it),
-            bound: it.bound(name, &scope),
-        });
-        interim::detours(name, &moments, sets)
-    };
-    states[1].releases.keys().flat_map(of_release).collect()
+/// Returns what the middle one of the `states` does to the Release `name`, and neither of the others does.
+fn detours(name: &ObjectName, scope: &BTreeSet<Arc<str>>, states: [&Objects; 3]) -> Vec<String> {
+    let moments = states
+        .map(|it| Moment { release: it.releases.get(name).map(|it| &**it), bound: it.bound(name, scope) });
+    interim::detours(name, &moments)
+}
+
+/// Returns the dangers for an account that may not read the Targets, whose manifests go from `old` to `new`. It cannot tell whether
+/// their job has run, so only what is wrong in either order counts.
+fn in_any_order(stored: &Objects, edits: &[&Edit<'_>], [old, new]: &[ByName; 2]) -> Vec<String> {
+    let scope = new.keys().map(|(_, name)| name.namespace.clone()).collect();
+    let (before, theirs) = (&stored.with(old), &stored.with(new));
+    let (ours, whole) = (&before.edited(edits), &theirs.edited(edits));
+    let names = ours.releases.keys().filter(|it| !detours(it, &scope, [before, theirs, whole]).is_empty());
+    let found = names.flat_map(|it| detours(it, &scope, [before, ours, whole]));
+    found
+        .map(|it| format!("another job applies the commit's Targets, and without those, {it}. So {IN_TWO}"))
+        .collect()
 }

@@ -31,7 +31,7 @@ pub(super) struct Ledger<'a> {
 }
 
 impl<'a> Ledger<'a> {
-    async fn read(client: &'a Client, set: &Set) -> Result<Self, String> {
+    pub async fn read(client: &'a Client, set: &Set) -> Result<Self, String> {
         let key = Key {
             group: String::new(),
             kind: "ConfigMap".into(),

@@ -10,6 +10,7 @@ use solar_fleet::Raw;
 
 use super::api::{Mode, WIDTH};
 use super::manifest::{Manifest, is_crd, rank};
+use super::other_sets::OtherSets;
 use super::step::{self, Action, Step};
 use super::survey::{Leftover, Survey, is_being_pruned, is_terminating};
 use super::{Job, Line, history, write};
@@ -78,7 +79,9 @@ impl<'a> Work<'a> {
             errors.extend(super::moves::refusal(job.client, &work.edits()).await);
         }
         if errors.is_empty() && !job.flags.allow_mixed_state {
-            errors.extend(super::interim::refusals(job, record, &work.edits()).await);
+            errors.extend(
+                super::interim::refusals(job, OtherSets::new(job, record, manifests), &work.edits()).await,
+            );
         }
         // One mistake stops the whole run, because half a commit was never reviewed.
         if errors.is_empty() { Ok(work) } else { Err(errors) }

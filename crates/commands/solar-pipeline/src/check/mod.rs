@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep, timeout};
 pub use self::program::Program;
 pub use self::prometheus::{Access, Prometheus};
 pub use self::samples::Bounds;
-use self::turn::{Halt, Turn, UNSEEN};
+use self::turn::{Halt, MAX_MESSAGE, Turn, UNSEEN};
 use crate::version::{self, ChartVersion};
 
 const POLL: Duration = Duration::from_secs(1);
@@ -37,8 +37,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const TO_RECORD: Duration = Duration::from_secs(60);
 /// How often a refused request is repeated. An API server that has just started lacks its roles and CRDs for a moment.
 const REFUSALS: u8 = 30;
-
-const PRECEDES_CHANGE: &str = "The change only begins in this stage, so the test has not seen it";
 
 /// What decides a check.
 pub enum Test {
@@ -153,7 +151,7 @@ impl Job<'_> {
             let began = Instant::now();
             let tested = timeout(self.timeout, self.test(&mut test, &mut progress)).await;
             let (turn, verdict) = tested.map_err(|_| progress.timed_out())??;
-            progress.say(verdict.message.clone());
+            progress.say(turn.describe(&verdict.message));
             let recording = async {
                 while let Err(halt) = self.record(&turn, &verdict, now(), &mut progress).await {
                     progress.pause(halt).await?;
@@ -185,7 +183,7 @@ impl Job<'_> {
         if !self.link.as_deref().is_none_or(is_link) {
             return Err("--link must be an http or https address of at most 512 characters");
         }
-        if self.message.as_ref().is_some_and(|it| it.chars().count() > 1024) {
+        if self.message.as_ref().is_some_and(|it| it.chars().count() > MAX_MESSAGE) {
             return Err("--message has more than 1024 characters");
         }
         Ok(())
@@ -250,12 +248,7 @@ impl Job<'_> {
                 Test::Prometheus(prometheus) => prometheus.ask().await,
             };
             match found {
-                Ok(mut verdict) => {
-                    if turn.precedes_change {
-                        verdict.message = format!("{PRECEDES_CHANGE}. {}", verdict.message);
-                    }
-                    return Ok((turn, verdict));
-                }
+                Ok(verdict) => return Ok((turn, verdict)),
                 Err(halt) => progress.pause(halt).await?,
             }
             sleep(QUERY_PAUSE).await;
@@ -273,7 +266,7 @@ impl Job<'_> {
         turn::still_counts(&self.read(progress).await?, turn)?;
         let check = &turn.check;
         let spec = RolloutCheckSpec {
-            message: Some(self.message.as_ref().unwrap_or(&verdict.message).clone()),
+            message: Some(turn.describe(self.message.as_ref().unwrap_or(&verdict.message))),
             link: self.link.clone(),
             ..spec(&self.release, check, turn.attempt, verdict.result)
         };

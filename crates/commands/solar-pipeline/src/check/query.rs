@@ -134,8 +134,8 @@ pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
     let all = found(|it| !it.is(&ABSENCES));
     if let Some((operator, _)) = all.iter().find(|(_, has_bool)| !has_bool) {
         return Err(format!(
-            "--query compares with `{operator}` without `bool`, which hides the samples that fail: remove the comparison, and give \
-             --below or --above"
+            "--query compares with `{operator}` without `bool`, which hides the samples that fail: give --below or --above instead, or \
+             for a `count` as well"
         ));
     }
     if all.len() > found(|it| !it.is(&ABSENCES) && !it.is(&COUNTS)).len() {

@@ -16,6 +16,8 @@ use super::CheckEnding;
 use crate::version::{Arrival, ChartVersion};
 
 pub(super) const UNSEEN: &str = "The controller has not processed the last change yet";
+/// The most characters in the message of a RolloutCheck.
+pub(super) const MAX_MESSAGE: usize = 1024;
 
 /// Why a check is not tested or recorded now.
 #[derive(Debug, PartialEq, Eq)]
@@ -123,7 +125,19 @@ pub(super) struct Turn {
     pub check: CheckReference,
     pub attempt: i32,
     /// Whether the change has reached no Target, because it leaves the earlier stages as they are.
-    pub precedes_change: bool,
+    precedes_change: bool,
+}
+
+impl Turn {
+    /// Returns the `message` of its test, with what that test cannot have seen.
+    pub fn describe(&self, message: &str) -> String {
+        let remark = if self.precedes_change {
+            "The change only begins in this stage, so the test has not seen it. "
+        } else {
+            ""
+        };
+        remark.chars().chain(message.chars()).take(MAX_MESSAGE).collect()
+    }
 }
 
 /// Succeeds once the Release has the `wanted` version of its chart. What has become of an earlier version does not matter.
@@ -376,7 +390,8 @@ mod tests {
             ("AwaitingCheck open=all unstaged", false),
         ] {
             let check = CheckReference { name: "smoke".into(), ..Default::default() };
-            assert_eq!(due(&release(words), &check).unwrap().precedes_change, expected, "{words}");
+            let message = due(&release(words), &check).unwrap().describe(&"x".repeat(MAX_MESSAGE));
+            assert_eq!((message.contains("has not seen"), message.len()), (expected, MAX_MESSAGE), "{words}");
         }
     }
 

@@ -44,10 +44,17 @@ pub(super) type Pair<'a> = Option<(&'a Recipe<'a>, Facts<'a>)>;
 /// Decides from the pair before the commit, after half of it, and after all of it.
 pub(super) fn detour(name: &ObjectName, [before, half, whole]: [Pair<'_>; 3]) -> Option<Detour> {
     let values = |(recipe, facts): (&Recipe<'_>, Facts<'_>)| recipe.effective(name, facts);
+    let is_same = |one: (&Recipe<'_>, Facts<'_>), other: (&Recipe<'_>, Facts<'_>)| {
+        std::ptr::eq(one.0.spec, other.0.spec) && one.1.is_like(&other.1)
+    };
     let (half, whole) = match (before, half, whole) {
         (Some(_), None, Some(_)) => return Some(Detour::Removed),
         (None, Some(_), None) => return Some(Detour::Installed),
-        (_, Some(half), Some(whole)) => (half, whole),
+        (_, Some(half), Some(whole))
+            if !is_same(half, whole) && !before.is_some_and(|it| is_same(it, half)) =>
+        {
+            (half, whole)
+        }
         _ => return None,
     };
     // A Target that lacks a required value is held, and keeps what it runs.
@@ -64,9 +71,8 @@ pub(super) fn detour(name: &ObjectName, [before, half, whole]: [Pair<'_>; 3]) ->
     (!paths.is_empty()).then_some(Detour::Values(paths))
 }
 
-/// Returns a sentence for each group of Targets on which the Release `name` takes a detour. The `moments` are those of [`detour`], and
-/// `sets` names the other half of the commit.
-pub fn detours(name: &ObjectName, moments: &[Moment<'_>; 3], sets: &str) -> Vec<String> {
+/// Returns a clause for each group of Targets on which the Release `name` takes a detour. The `moments` are those of `detour`.
+pub fn detours(name: &ObjectName, moments: &[Moment<'_>; 3]) -> Vec<String> {
     let recipes = moments.each_ref().map(|it| it.release.map(Recipe::of_release));
     let mut found = BTreeMap::<_, Vec<_>>::new();
     for target in moments.iter().flat_map(|it| it.bound.keys().copied()).collect::<BTreeSet<_>>() {
@@ -75,7 +81,7 @@ pub fn detours(name: &ObjectName, moments: &[Moment<'_>; 3], sets: &str) -> Vec<
             found.entry(detour).or_default().push(target);
         }
     }
-    let sentence = |(detour, targets): (Detour, Vec<&ObjectName>)| {
+    let clause = |(detour, targets): (Detour, Vec<&ObjectName>)| {
         let targets = listed_grouped(&targets, MAX_NAMED);
         let result = match detour {
             Detour::Removed => format!("be removed from {targets}"),
@@ -85,11 +91,7 @@ pub fn detours(name: &ObjectName, moments: &[Moment<'_>; 3], sets: &str) -> Vec<
                 listed_grouped(&Vec::from_iter(&paths), MAX_NAMED)
             ),
         };
-        format!(
-            "the commit also changes set {sets}, and without that part, Release {name} would {result}. Run the job of that set first, \
-             and then repeat this one. If that job is refused, too, keep the old labels, userdata and variants beside the new ones, \
-             and remove them in a later commit"
-        )
+        format!("Release {name} would {result}")
     };
-    found.into_iter().map(sentence).collect()
+    found.into_iter().map(clause).collect()
 }

@@ -1,19 +1,76 @@
 //! Finds what the commit changes in other sets, and their jobs have yet to apply. The jobs of one commit run in any order, and each
 //! of them may fail.
 
-mod labels;
 mod releases;
+mod selection;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use solar_api::names::APPLIED_ANNOTATION;
+use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) use self::labels::Relabelling;
-pub(super) use self::releases::anticipate;
+pub(super) use self::selection::ByName;
 use super::Job;
+use super::ledger::Ledger;
+use super::manifest::Manifest;
+use crate::git::Checkout;
+use crate::record::{Progress, Record, Set};
 use crate::stamp::Stamp;
 
-/// Returns the set of an object, unless that is the one of `job`.
-pub(super) fn other_set(job: &Job<'_>, metadata: &ObjectMeta) -> Option<String> {
-    let stamp: Stamp = serde_json::from_str(metadata.annotations.as_ref()?.get(APPLIED_ANNOTATION)?).ok()?;
-    (!stamp.is_spared && stamp.set != job.set.to_string()).then_some(stamp.set)
+/// The other sets, as one run sees them from its checkout.
+pub(super) struct OtherSets<'a> {
+    job: &'a Job<'a>,
+    checkout: &'a Checkout,
+    /// The last commit of the run's own set.
+    own_commit: Option<&'a str>,
+    /// The kind and the name of each object of the run.
+    own: BTreeSet<(&'a str, &'a str)>,
+    /// The last commit of each other set, if that is known.
+    commits: BTreeMap<String, Option<String>>,
+    /// The sets whose changes were found.
+    pub awaited: BTreeSet<String>,
+}
+
+impl<'a> OtherSets<'a> {
+    /// Returns `None` outside a checkout.
+    pub fn new(job: &'a Job<'a>, record: &'a Record, manifests: &'a [Manifest]) -> Option<Self> {
+        Some(Self {
+            job,
+            checkout: job.origin.checkout.as_ref()?,
+            own_commit: record.last_commit(),
+            own: manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect(),
+            commits: BTreeMap::new(),
+            awaited: BTreeSet::new(),
+        })
+    }
+
+    fn is_other(&self, stamp: &Stamp) -> bool {
+        !stamp.is_spared && stamp.set != self.job.set.to_string()
+    }
+
+    /// Returns the commit that `set` has applied last, if the account may read its record, and the checkout has that commit.
+    async fn commit_of(&mut self, set: &str) -> Result<Option<String>, String> {
+        if let Some(known) = self.commits.get(set) {
+            return Ok(known.clone());
+        }
+        let (namespace, name) = set.split_once('/').unwrap_or_default();
+        let ledger =
+            Ledger::read(self.job.client, &Set { namespace: namespace.into(), name: name.into() }).await;
+        let last = ledger.ok().and_then(|Ledger { record, .. }| {
+            record
+                .runs
+                .iter()
+                .rfind(|it| it.progress == Progress::Finished && !record.is_by_hand(it))?
+                .commit
+                .clone()
+        });
+        let commit = match last {
+            Some(commit) => self.checkout.resolve(&commit).await?,
+            None => None,
+        };
+        self.commits.insert(set.to_owned(), commit.clone());
+        Ok(commit)
+    }
+
+    /// Returns whether a set whose last commit is `base` has nothing of HEAD left to apply.
+    async fn has_caught_up(&self, base: &str) -> Result<bool, String> {
+        Ok(self.checkout.contains(base, "HEAD").await? == Some(true))
+    }
 }

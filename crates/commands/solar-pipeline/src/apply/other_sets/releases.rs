@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use kube::ResourceExt as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 use solar_api::names::{
-    SOURCE_COMMIT_ANNOTATION, SOURCE_FILE_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION,
+    APPLIED_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_FILE_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION,
     SOURCE_VARIANTS_ANNOTATION,
 };
 use solar_api::{GROUP, Release};
@@ -15,12 +15,14 @@ use solar_build::Outline;
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout::source::DIRTY;
 
-use super::other_set;
-use crate::apply::Job;
+use super::OtherSets;
 use crate::git::{self, Checkout, Tree};
+use crate::stamp::{self, Stamp};
 
 /// The fields that decide which Targets get which values.
 const FIELDS: [&str; 4] = ["targetSelector", "values", "overrides", "valuesFromTarget"];
+
+type Releases = BTreeMap<ObjectName, Arc<Release>>;
 
 /// A document of the kind Release, and its file.
 type Written = (PathBuf, Value);
@@ -47,13 +49,16 @@ fn is_whole(spec: &Value) -> bool {
     spec["chart"]["url"].is_string() || spec["componentVersionRef"].is_object()
 }
 
-/// Returns `stored` with the [`FIELDS`] of `spec`. Unless that `is_all`, a missing field may come from elsewhere, and stays.
-fn with_fields(stored: &Release, spec: &Value, is_all: bool) -> Option<Release> {
+/// Returns `stored` with those [`FIELDS`] of `spec` that differ from the manifest which was applied last. Any other difference is a
+/// hotfix. Unless `spec` `is_all`, a missing field may come from elsewhere, and stays.
+fn with_fields(stored: &Release, stamp: &Stamp, spec: &Value, is_all: bool) -> Option<Release> {
+    let hashes = stamp::hashes(&stamp.key, &json!({ "spec": spec }));
     let mut merged = serde_json::to_value(&stored.spec).ok()?;
-    for field in FIELDS.into_iter().filter(|it| is_all || !spec[it].is_null()) {
-        merged.as_object_mut()?.remove(field);
+    for field in FIELDS.into_iter().filter(|it| hashes.get(*it) != stamp.spec.get(*it)) {
         if !spec[field].is_null() {
             merged[field] = spec[field].clone();
+        } else if is_all {
+            merged.as_object_mut()?.remove(field);
         }
     }
     let later = Release { spec: serde_json::from_value(merged).ok()?, ..stored.clone() };
@@ -73,78 +78,89 @@ async fn documents(checkout: &Checkout, names: &[&str]) -> Result<BTreeMap<Strin
     Ok(found)
 }
 
-/// Returns `stored` as a document has it, if the files have changed since the commit of `stored`. Any other difference is a hotfix.
-async fn later(
-    checkout: &Checkout,
-    stored: &Release,
+/// Returns `stored` as a document has it, and the files that have gone into that. `None` if it makes no difference.
+fn later(
+    (stored, stamp): (&Release, &Stamp),
     ((file, document), outline): (&Written, Option<Outline>),
     is_alone: bool,
-) -> Result<Option<Release>, String> {
-    let Some(base) = stored.annotations().get(SOURCE_COMMIT_ANNOTATION) else { return Ok(None) };
-    let base = base.trim_end_matches(DIRTY);
+) -> Option<(Release, Vec<PathBuf>)> {
+    let is_all = is_alone && outline.as_ref().is_some_and(|it| is_whole(&it.spec));
     // A sparse checkout may lack the files for an outline.
-    let mut spec = outline.as_ref().map_or(&document["spec"], |it| &it.spec).clone();
-    if outline.is_none() && spec["valuesFiles"].is_array() {
-        spec["values"] = Value::Null;
-    }
-    let is_all = is_alone && outline.is_some() && is_whole(&spec);
-    let mut later = stored.clone();
-    if let Some(edited) = with_fields(stored, &spec, is_all).filter(|it| it.spec != stored.spec) {
-        let further =
-            outline.iter().flat_map(|it| &it.files).filter_map(|it| it.strip_prefix(&checkout.top).ok());
-        for file in further.chain([&**file]) {
-            if checkout.has_touched(base, file).await? {
-                later = edited;
-                break;
-            }
+    let Outline { spec, variants, files } = outline.unwrap_or_else(|| {
+        let mut spec = document["spec"].clone();
+        if spec["valuesFiles"].is_array() {
+            spec["values"] = Value::Null;
         }
-    }
-    if let Some(variants) = outline.and_then(|it| it.variants) {
-        later.annotations_mut().insert(SOURCE_VARIANTS_ANNOTATION.to_owned(), variants);
-    }
+        Outline { spec, ..Outline::default() }
+    });
+    let mut later = with_fields(stored, stamp, &spec, is_all)?;
+    later.annotations_mut().extend(variants.map(|it| (SOURCE_VARIANTS_ANNOTATION.to_owned(), it)));
     let differs = later.spec != stored.spec || later.annotations() != stored.annotations();
-    Ok((differs && checkout.contains(base, "HEAD").await? != Some(true)).then_some(later))
+    differs.then(|| (later, files.into_iter().chain([file.clone()]).collect()))
 }
 
-/// Returns the `releases` of other sets that the commit changes, as they will be.
-pub(in crate::apply) async fn anticipate(
-    job: &Job<'_>,
-    releases: &BTreeMap<ObjectName, Arc<Release>>,
-) -> Result<BTreeMap<ObjectName, Arc<Release>>, String> {
-    let is_from_here = |it: &Release| {
-        let address = it.annotations().get(SOURCE_REPOSITORY_ANNOTATION);
-        address.and_then(|it| git::repository(it)) == job.origin.repository
-    };
-    let others: Vec<_> = releases
-        .iter()
-        .filter(|(_, it)| other_set(job, &it.metadata).is_some() && is_from_here(it))
-        .collect();
-    let mut changed = BTreeMap::<_, Arc<Release>>::new();
-    let Some(checkout) = job.origin.checkout.as_ref().filter(|_| !others.is_empty()) else {
-        return Ok(changed);
-    };
-    let names: Vec<_> = others.iter().map(|(name, _)| &*name.name).collect();
-    let written = documents(checkout, &names).await?;
-    let mut all = Vec::new();
-    for (name, stored) in others {
-        let own = own(stored, written.get(&*name.name).map_or(&[], Vec::as_slice), &job.set.namespace);
-        all.extend(own.iter().map(|it| (name, *it, own.len() == 1)));
+impl OtherSets<'_> {
+    /// Returns the stamp of a Release that another set applies from this repository.
+    fn stamp(&self, release: &Release) -> Option<Stamp> {
+        let annotations = release.annotations();
+        let repository = annotations.get(SOURCE_REPOSITORY_ANNOTATION).and_then(|it| git::repository(it));
+        let stamp = serde_json::from_str(annotations.get(APPLIED_ANNOTATION)?).ok()?;
+        (self.is_other(&stamp) && repository == self.job.origin.repository).then_some(stamp)
     }
-    let wanted: Vec<_> = all.iter().map(|(_, (file, document), _)| (&**file, document)).collect();
-    for ((name, written, is_alone), outline) in all.iter().zip(solar_build::outlines(&checkout.top, &wanted)?)
-    {
-        let stored = changed.get(*name).unwrap_or(&releases[*name]);
-        if let Some(later) = later(checkout, stored, (written, outline), *is_alone).await? {
-            changed.insert((*name).clone(), Arc::new(later));
+
+    /// Returns whether the step from `stored` to `later` comes from a commit that its `set` has yet to apply. Otherwise a kustomization
+    /// or a namesake explains it.
+    async fn is_pending(
+        &mut self,
+        (stored, set): (&Release, &str),
+        (later, files): &(Release, Vec<PathBuf>),
+    ) -> Result<bool, String> {
+        let own = stored
+            .annotations()
+            .get(SOURCE_COMMIT_ANNOTATION)
+            .map(|it| it.trim_end_matches(DIRTY).to_owned());
+        let Some(base) = self.commit_of(set).await?.or(own) else { return Ok(false) };
+        if self.has_caught_up(&base).await? {
+            return Ok(false);
         }
+        let mut is_pending = later.annotations() != stored.annotations();
+        for file in files {
+            is_pending = is_pending || self.checkout.has_touched(&base, file).await?;
+        }
+        Ok(is_pending)
     }
-    Ok(changed)
+
+    /// Returns those of the `stored` Releases that other sets have yet to change, as they will be.
+    pub async fn releases(&mut self, stored: &Releases) -> Result<Releases, String> {
+        let others: Vec<_> = stored.iter().filter_map(|(name, it)| Some((name, self.stamp(it)?))).collect();
+        let mut changed = Releases::new();
+        if others.is_empty() {
+            return Ok(changed);
+        }
+        let names: Vec<_> = others.iter().map(|(name, _)| &*name.name).collect();
+        let (written, mut all) = (documents(self.checkout, &names).await?, Vec::new());
+        for (name, stamp) in &others {
+            let namesakes = written.get(&*name.name).map_or(&[][..], Vec::as_slice);
+            let own = own(&stored[*name], namesakes, stamp.set.split('/').next().unwrap_or_default());
+            all.extend(own.iter().map(|it| (*name, stamp, *it, own.len() == 1)));
+        }
+        let wanted: Vec<_> = all.iter().map(|(.., (file, document), _)| (&**file, document)).collect();
+        let outlines = solar_build::outlines(&self.checkout.top, &wanted)?;
+        for ((name, stamp, written, is_alone), outline) in all.into_iter().zip(outlines) {
+            let stored = changed.get(name).unwrap_or(&stored[name]);
+            if let Some(later) = later((stored, stamp), (written, outline), is_alone)
+                && self.is_pending((stored, &stamp.set), &later).await?
+            {
+                changed.insert(name.clone(), Arc::new(later.0));
+                self.awaited.insert(stamp.set.clone());
+            }
+        }
+        Ok(changed)
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
-
     use super::*;
 
     #[test]

@@ -1,0 +1,188 @@
+//! The commit's changes to the Targets, Profiles and bindings of other sets.
+//!
+//! These objects may have more labels than their manifests. So only the difference between two commits counts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::Value;
+use solar_api::GROUP;
+use solar_core::naming::object::ObjectName;
+
+use super::OtherSets;
+use crate::git::Tree;
+use crate::stamp::Stamp;
+
+const KINDS: [&str; 3] = ["Target", "Profile", "ReleaseBinding"];
+
+/// A kind, a name, and the namespace if the manifest has one.
+type Id = (&'static str, String, Option<String>);
+
+/// The manifests that two commits have differently, before and after. One that is new was null.
+type Steps = BTreeMap<Id, Vec<(Value, Value)>>;
+
+/// Objects by their kind and name.
+pub(in crate::apply) type ByName = BTreeMap<(&'static str, ObjectName), Value>;
+
+/// Takes the step from `old` to `new` in each field of `stored` that still has its old value.
+fn follow(stored: &mut Value, old: &Value, new: &Value) {
+    if stored == old {
+        stored.clone_from(new);
+    } else if let Some(fields) = stored.as_object_mut().filter(|_| old != new) {
+        for key in [old, new]
+            .iter()
+            .filter_map(|it| it.as_object())
+            .flat_map(|it| it.keys())
+            .collect::<BTreeSet<_>>()
+        {
+            let mut value = fields.remove(key).unwrap_or_default();
+            follow(&mut value, &old[key], &new[key]);
+            fields.extend((!value.is_null()).then(|| (key.clone(), value)));
+        }
+    }
+}
+
+fn manifests(text: Option<String>) -> impl Iterator<Item = (Id, Value)> {
+    solar_input::objects(&text.unwrap_or_default()).into_iter().flatten().filter_map(|it| {
+        let is_own = it["apiVersion"].as_str()?.starts_with(GROUP);
+        let kind = KINDS.into_iter().find(|kind| is_own && it["kind"] == *kind)?;
+        let text = |field: &str| it["metadata"][field].as_str().map(str::to_owned);
+        Some(((kind, text("name")?, text("namespace")), it))
+    })
+}
+
+fn steps_of<'a>(
+    steps: &'a Steps,
+    kind: &'static str,
+    name: &ObjectName,
+) -> impl Iterator<Item = &'a (Value, Value)> + use<'a> {
+    let ids = [Some(name.namespace.to_string()), None].map(|it| (kind, name.name.to_string(), it));
+    ids.into_iter().filter_map(|it| steps.get(&it)).flatten()
+}
+
+/// Returns `manifest` as the object `name`.
+fn placed(manifest: &Value, name: &ObjectName) -> Value {
+    let mut object = manifest.clone();
+    object["metadata"]["namespace"] = (*name.namespace).into();
+    object
+}
+
+impl OtherSets<'_> {
+    async fn foreign(&self, file: &Path) -> Result<Vec<(Id, Value)>, String> {
+        let all = manifests(self.checkout.text(file).await?);
+        Ok(all.filter(|((kind, name, _), _)| !self.own.contains(&(*kind, &**name))).collect())
+    }
+
+    /// Returns whether the commit has an object of these [`KINDS`] that the run lacks.
+    pub async fn may_select(&self) -> Result<bool, String> {
+        let files = self.checkout.files_with(&KINDS, Tree::Commit).await?;
+        for file in files.intersection(&self.checkout.files_with(&[GROUP], Tree::Commit).await?) {
+            if !self.foreign(file).await?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Compares HEAD with the commit `base`. Finds nothing if the checkout lacks that.
+    async fn steps(&self, base: Option<&str>) -> Result<Steps, String> {
+        let (checkout, mut steps) = (self.checkout, Steps::new());
+        let Some(base) = base else { return Ok(steps) };
+        if checkout.contains(base, "HEAD").await? != Some(false) {
+            return Ok(steps);
+        }
+        let mut later = Vec::new();
+        for file in checkout.changed_with(base, "HEAD", &KINDS).await? {
+            later.extend(self.foreign(Path::new(&file)).await?.into_iter().map(|it| (file.clone(), it)));
+        }
+        let mut earlier = BTreeMap::<_, Vec<_>>::new();
+        for file in checkout.changed_with(base, base, &KINDS).await?.into_iter().filter(|_| !later.is_empty())
+        {
+            for (id, old) in manifests(checkout.text_in(base, Path::new(&file)).await?) {
+                earlier.entry(id).or_default().push((file.clone(), old));
+            }
+        }
+        for (file, (id, new)) in later {
+            let namesakes = earlier.get(&id).map_or(&[][..], Vec::as_slice);
+            let old = namesakes.iter().find(|it| it.0 == file).or(namesakes.first());
+            let old = old.map(|it| it.1.clone()).unwrap_or_default();
+            if old != new {
+                steps.entry(id).or_default().push((old, new));
+            }
+        }
+        Ok(steps)
+    }
+
+    /// Returns those of the `stored` objects that other sets have yet to change, as they will be, and the Profiles and bindings that the
+    /// commit adds. Without the record of a set, its changes are those since the last commit of the run's own set.
+    pub async fn selection(&mut self, stored: &ByName) -> Result<ByName, String> {
+        let (mut next, mut by_set) = (ByName::new(), BTreeMap::new());
+        for (key @ (kind, name), before) in stored {
+            let Some(Stamp { set, .. }) = Stamp::of(before).filter(|it| self.is_other(it)) else { continue };
+            if !by_set.contains_key(&set) {
+                let base = self.commit_of(&set).await?;
+                by_set.insert(set.clone(), self.steps(base.as_deref().or(self.own_commit)).await?);
+            }
+            let mut after = before.clone();
+            for (old, new) in steps_of(&by_set[&set], kind, name).filter(|(old, _)| !old.is_null()) {
+                follow(&mut after, old, new);
+            }
+            if after != *before {
+                next.insert(key.clone(), after);
+                self.awaited.insert(set);
+            }
+        }
+        for (set, steps) in &by_set {
+            let home = set.split('/').next().unwrap_or_default();
+            for ((kind, name, namespace), steps) in steps.iter().filter(|(id, _)| id.0 != "Target") {
+                let key = (*kind, ObjectName::new(namespace.as_deref().unwrap_or(home), &**name));
+                if let [(Value::Null, new)] = &steps[..]
+                    && !stored.contains_key(&key)
+                {
+                    next.insert(key.clone(), placed(new, &key.1));
+                    self.awaited.insert(set.clone());
+                }
+            }
+        }
+        Ok(next)
+    }
+
+    /// Returns the manifests of those `targets` that have changed since the last commit of the run's own set, before and after.
+    pub async fn in_git(&self, targets: BTreeSet<&ObjectName>) -> Result<[ByName; 2], String> {
+        let (steps, mut both) = (self.steps(self.own_commit).await?, [ByName::new(), ByName::new()]);
+        for name in targets {
+            if let Some((old, new)) = steps_of(&steps, "Target", name).find(|(old, _)| !old.is_null()) {
+                for (all, manifest) in both.iter_mut().zip([old, new]) {
+                    all.insert(("Target", name.clone()), placed(manifest, name));
+                }
+            }
+        }
+        Ok(both)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_the_commit_changes_is_expected() {
+        for row in [
+            // Stored, old, new and expected.
+            "env: a | env: a | tier: a | tier: a",
+            "env: a, more: x | env: a | tier: a | tier: a, more: x",
+            "tier: a | env: a | tier: a | tier: a",
+            "env: c | env: a | env: b | env: c",
+            "env: c | env: a | env: a, tier: a | env: c, tier: a",
+            "labels: {set: x} |  | labels: {env: a} | labels: {set: x, env: a}",
+            "labels: {set: x, env: a} | labels: {env: a} |  | labels: {set: x}",
+            "list: [a], more: x | list: [a] | list: [b] | list: [b], more: x",
+        ] {
+            let parse = |it: &str| solar_input::documents(&format!("{{{it}}}")).unwrap().remove(0);
+            let [mut stored, old, new, expected] =
+                row.split('|').map(parse).collect::<Vec<_>>().try_into().unwrap();
+            follow(&mut stored, &old, &new);
+            assert_eq!(stored, expected, "{row}");
+        }
+    }
+}
