@@ -383,6 +383,10 @@ fn a_label_that_is_renamed_together_with_its_override_is_a_danger() {
         }
         plan(&repository, "--render --fail-on danger").is(code, &[said]);
     }
+    repository.output("rm", &["fleet/web.yaml"]);
+    plan(&repository, "--render --fail-on danger").is(0, &["UNINSTALL"]);
+    repository.write("fleet/targets/a.yaml", target("a", json!({}), json!({})));
+    plan(&repository, "--render --fail-on danger").is(1, &["fleet/a would run it with another values.db"]);
 }
 
 #[test]

@@ -173,3 +173,49 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("env: live, tier: live", "tier");
     team.apply("").gives(0, &["1 changed"]);
 }
+
+#[test]
+fn a_retired_target_keeps_its_release_until_it_is_deleted() {
+    let Some(team) = Team::new("sets-retired") else { return };
+    let sites = |sites: &str| {
+        team.release(
+            "web",
+            &format!(
+                "targetSelector: {{matchExpressions: [{{key: site, operator: In, values: [{sites}]}}]}}"
+            ),
+        );
+        team.repository.commit("Edit");
+    };
+    target(&team, "a", "site: a");
+    target(&team, "b", "site: b");
+    sites("a, b");
+    clusters(&team).gives(0, &[]);
+    team.apply("").gives(0, &[]);
+
+    team.repository.git(&["rm", "-q", "clusters/b.yaml"]);
+    sites("a");
+    team.apply("").is_refused(&["would be removed from"]);
+    clusters(&team).gives(0, &["1 pruned"]);
+    team.apply("").gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_label_stays_until_the_other_set_has_deleted_its_release() {
+    let Some(team) = Team::new("sets-deleted") else { return };
+    target(&team, "prod", "env: live");
+    team.release("api", "");
+    team.release(
+        "web",
+        &format!("targetSelector: {{}}, overrides: [{{{}, values: {{db: orders}}}}]", selector("env")),
+    );
+    team.repository.commit("Start");
+    clusters(&team).gives(0, &[]);
+    team.apply("").gives(0, &[]);
+
+    target(&team, "prod", "");
+    team.remove("web");
+    team.repository.commit("Clean up");
+    clusters(&team).is_refused(&["values.db"]);
+    team.apply("").gives(0, &["1 pruned"]);
+    clusters(&team).gives(0, &["1 changed"]);
+}

@@ -89,6 +89,22 @@ fn a_label_is_only_renamed_in_two_commits_or_with_the_flag() {
 }
 
 #[test]
+fn a_release_is_deleted_before_the_label_of_its_override() {
+    on_paused_time(|| async {
+        let mut git = with_override().await;
+        git.spec("web", json!({ "maxUninstalls": 0 })).merge(0, "").await;
+        git.edit("r-1", &labels(&json!({ "env": null }))).files.remove("web");
+        let Err(Failure::Invalid(errors)) = git.apply_with(Flags::default()).await else { panic!() };
+        has(&errors.concat(), &["fleet/r-1 would run it with another values.replicaCount"]);
+
+        git.edit("r-1", &labels(&json!({ "env": "live" }))).apply().await;
+        git.edit("r-1", &labels(&json!({ "env": null }))).apply().await;
+        pass(Duration::from_secs(20)).await;
+        assert_eq!(counts(&git.sim), [1, 7]);
+    });
+}
+
+#[test]
 fn an_undo_does_not_return_to_a_label_that_is_gone() {
     on_paused_time(|| async {
         let mut git = with_override().await;

@@ -30,6 +30,13 @@ pub(super) fn describe(world: &World, before: &Installations, after: &Installati
             found.examine((world.cache(), world.stored_revisions()), step, targets.into_iter());
         }
     }
+    for (name, stored) in before.releases.iter().filter(|(name, _)| !after.releases.contains_key(*name)) {
+        let pairs = after.targets.values().filter(|it| !it.is_replaced).filter_map(|new| {
+            let old = before.earlier(&new.target).filter(|it| it.bound.contains(name))?;
+            Some((facts(old), facts(new)))
+        });
+        found.examine_deletion((name, stored), pairs);
+    }
     let danger = |it: &String| escape::line(&format!("{it}. Otherwise `apply` needs --allow-mixed-state"));
     report.dangers.extend(found.dangers.iter().map(danger));
     report.likely.extend((!found.bypasses.is_empty()).then_some(FailOn::Bypass));

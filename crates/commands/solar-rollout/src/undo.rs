@@ -291,7 +291,7 @@ impl Subject<'_> {
             return self.without_change(id, to.is_some());
         }
         if !is_named && id != state.stable {
-            self.check_labels(id, &revision.overrides).await?;
+            self.check_labels(id, &revision.release(ReleaseSpec::default())).await?;
         }
         let keeps_spec = spec == self.release.spec;
         if undone != id {

@@ -4,8 +4,6 @@
 
 /// The functions that return the values of their argument, or a summary of them, and so hide what a comparison has dropped.
 const SUMMARIES: [&str; 9] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc", "topk", "bottomk"];
-/// The functions that count samples, or add them up.
-const COUNTS: [&str; 3] = ["count", "group", "sum"];
 const ABSENCES: [&str; 2] = ["absent", "absent_over_time"];
 const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
 /// The most parentheses that are looked into.
@@ -121,6 +119,13 @@ fn outermost(text: &str, sees_through: Filter, depth: usize) -> Vec<(&str, bool)
 /// Refuses a query whose samples would be misread. One that `has_bounds` returns measurements, and any other 1 or 0.
 pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
     let found = |sees_through| outermost(query, sees_through, 0);
+    let has_bool = |sees_through| found(sees_through).iter().filter(|(_, has_bool)| *has_bool).count();
+    if has_bool(|_| true) > has_bool(|it| !it.is(&["count", "group"])) {
+        return Err(
+            "--query counts a comparison with `bool`, and so also the samples that fail: use `min` or `sum`"
+                .to_owned(),
+        );
+    }
     if has_bounds {
         // A count of what a comparison keeps is a measurement, and so is a summary of comparisons with `bool`.
         let filters = found(|it| it.is(&SUMMARIES)).into_iter().filter(|(_, has_bool)| !has_bool);
@@ -134,12 +139,12 @@ pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
     let all = found(|it| !it.is(&ABSENCES));
     if let Some((operator, _)) = all.iter().find(|(_, has_bool)| !has_bool) {
         return Err(format!(
-            "--query compares with `{operator}` without `bool`, which hides the samples that fail: give --below or --above instead, or \
-             for a `count` as well"
+            "--query compares with `{operator}` without `bool`, which hides the samples that fail: give --below or --above instead. \
+             Within `count`, keep the comparison, and add those"
         ));
     }
-    if all.len() > found(|it| !it.is(&ABSENCES) && !it.is(&COUNTS)).len() {
-        return Err("--query counts the results of a comparison, so it may return 1 while other samples fail: take their `min`, or \
+    if all.len() > found(|it| !it.is(&ABSENCES) && !it.is(&["sum"])).len() {
+        return Err("--query adds up the results of a comparison, so it may return 1 while other samples fail: take their `min`, or \
                     give --below or --above"
             .to_owned());
     }
@@ -189,7 +194,7 @@ mod tests {
             ("absent(errors > 0.01)", measures),
             ("count(errors > 0) or vector(0)", counts),
             ("count(ready == 1)", counts),
-            ("count by (zone) (ready == bool 1)", counts),
+            ("count by (zone) (ready == bool 1)", filters),
             ("group(ready == 1)", counts),
             ("min(sum(ready == bool 1) by (zone))", counts),
             ("clamp_max(ready >= 1, 1)", counts),

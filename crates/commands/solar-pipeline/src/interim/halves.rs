@@ -41,43 +41,61 @@ impl Recipe<'_> {
 /// A Target and its Release, or `None` while they are not bound.
 pub(super) type Pair<'a> = Option<(&'a Recipe<'a>, Facts<'a>)>;
 
-/// Decides from the pair before the commit, after half of it, and after all of it.
-pub(super) fn detour(name: &ObjectName, [before, half, whole]: [Pair<'_>; 3]) -> Option<Detour> {
-    let values = |(recipe, facts): (&Recipe<'_>, Facts<'_>)| recipe.effective(name, facts);
-    let is_same = |one: (&Recipe<'_>, Facts<'_>), other: (&Recipe<'_>, Facts<'_>)| {
-        std::ptr::eq(one.0.spec, other.0.spec) && one.1.is_like(&other.1)
-    };
-    let (half, whole) = match (before, half, whole) {
-        (Some(_), None, Some(_)) => return Some(Detour::Removed),
-        (None, Some(_), None) => return Some(Detour::Installed),
-        (_, Some(half), Some(whole))
-            if !is_same(half, whole) && !before.is_some_and(|it| is_same(it, half)) =>
-        {
-            (half, whole)
-        }
-        _ => return None,
-    };
-    // A Target that lacks a required value is held, and keeps what it runs.
-    let interim = values(half)?;
-    let mut paths = differing(&interim, &values(whole)?);
-    if let Some(old) = before.and_then(values) {
-        paths = &paths & &differing(&old, &interim);
-    } else if half.1.is_like(&whole.1) {
-        // A new Target may begin with the old values of its peers, but not without those that are meant for it.
-        let mut meant = whole.0.only_selected(half.0, whole.1.target, &[]);
-        meant.extend(half.0.only_selected(whole.0, whole.1.target, &[]));
+/// Returns the values that differ between two pairs. If only the Release differs, those that it sets for all Targets are left out: a
+/// Target that comes or goes may have its peers' values for a while, but must not lack its own.
+fn own_differences(
+    name: &ObjectName,
+    [one, other]: [(&Recipe<'_>, Facts<'_>); 2],
+) -> Option<BTreeSet<String>> {
+    let mut paths = differing(&one.0.effective(name, one.1)?, &other.0.effective(name, other.1)?);
+    if one.1.is_like(&other.1) {
+        let mut meant = one.0.only_selected(other.0, one.1.target, &[]);
+        meant.extend(other.0.only_selected(one.0, one.1.target, &[]));
         paths.retain(|it| meant.contains_key(it) || it == "values.variant");
     }
+    Some(paths)
+}
+
+/// Decides from the pair before the commit, after half of it, and after all of it. The other half `retires` a Target by deleting it,
+/// which leaves its workloads running.
+pub(super) fn detour(
+    name: &ObjectName,
+    [before, half, whole]: [Pair<'_>; 3],
+    retires: bool,
+) -> Option<Detour> {
+    // A Target that lacks a required value is held, and keeps what it runs.
+    let values = |(recipe, facts): (&Recipe<'_>, Facts<'_>)| recipe.effective(name, facts);
+    let is_half = |pair: Pair<'_>| {
+        pair.zip(half)
+            .is_some_and(|(one, half)| std::ptr::eq(one.0.spec, half.0.spec) && one.1.is_like(&half.1))
+    };
+    let paths = match (before, half, whole) {
+        (Some(_), None, _) if whole.is_some() || retires => return Some(Detour::Removed),
+        (None, Some(_), None) => return (!retires).then_some(Detour::Installed),
+        (_, None, _) => return None,
+        _ if is_half(before) || is_half(whole) => return None,
+        (Some(before), Some(half), Some(whole)) => {
+            let interim = values(half)?;
+            &differing(&values(before).unwrap_or_default(), &interim) & &differing(&interim, &values(whole)?)
+        }
+        (Some(other), Some(half), None) | (None, Some(half), Some(other)) => {
+            own_differences(name, [half, other])?
+        }
+    };
     (!paths.is_empty()).then_some(Detour::Values(paths))
 }
 
-/// Returns a clause for each group of Targets on which the Release `name` takes a detour. The `moments` are those of `detour`.
-pub fn detours(name: &ObjectName, moments: &[Moment<'_>; 3]) -> Vec<String> {
+/// Returns a clause for each group of Targets on which the Release `name` takes a detour. The further arguments are those of `detour`.
+pub fn detours(
+    name: &ObjectName,
+    moments: &[Moment<'_>; 3],
+    retires: impl Fn(&ObjectName) -> bool,
+) -> Vec<String> {
     let recipes = moments.each_ref().map(|it| it.release.map(Recipe::of_release));
     let mut found = BTreeMap::<_, Vec<_>>::new();
     for target in moments.iter().flat_map(|it| it.bound.keys().copied()).collect::<BTreeSet<_>>() {
         let pairs = [0, 1, 2].map(|at| recipes[at].as_ref().zip(moments[at].bound.get(target).copied()));
-        if let Some(detour) = detour(name, pairs) {
+        if let Some(detour) = detour(name, pairs, retires(target)) {
             found.entry(detour).or_default().push(target);
         }
     }

@@ -319,9 +319,39 @@ impl Findings {
         }
     }
 
+    /// Examines the deletion of the Release `name`, whose `targets` have their facts before and after the commit. They change first, and
+    /// then keep that workload for a while.
+    pub fn examine_deletion<'a>(
+        &mut self,
+        (name, stored): (&ObjectName, &api::Release),
+        targets: impl Iterator<Item = (Facts<'a>, Facts<'a>)>,
+    ) {
+        let (recipe, selector) = (Recipe::of_release(stored), stored.spec.target_selector.as_ref());
+        let selects = |it: Facts<'_>| selector.map(|own| selector::matches(own, &it.target.labels));
+        let (mut names, mut paths) = (Vec::new(), BTreeSet::new());
+        for (before, after) in
+            targets.filter(|(old, new)| !old.is_like(new) && selects(*old) == selects(*new))
+        {
+            if let Some((old, new)) = recipe.values(name, before).zip(recipe.values(name, after))
+                && old != new
+            {
+                names.push(&after.target.meta.name);
+                paths.extend(differing(&old, &new));
+            }
+        }
+        if !names.is_empty() {
+            self.dangers.push(format!(
+                "Release {name} is deleted, but until its workload is uninstalled, {} would run it with another {}. Use two commits: \
+                 first delete the Release, and then change the Targets",
+                listed_grouped(&names, MAX_NAMED),
+                listed_grouped(&Vec::from_iter(&paths), MAX_NAMED)
+            ));
+        }
+    }
+
     fn add(&mut self, release: &ObjectName, state: &State, targets: &str, is_staged: bool) {
-        const IN_ORDER: &str = "Use two commits: first change the Release, and only add labels and userdata to the Targets. \
-                                Remove the old ones when its rollout is complete";
+        const IN_ORDER: &str = "Use two commits: first change the Release, and keep the old labels, userdata or overrides beside the \
+                                new ones. Remove the old ones when its rollout is complete";
         let named = |paths: &BTreeSet<String>| listed_grouped(&Vec::from_iter(paths), MAX_NAMED);
         let (result, advice) = match state {
             State::Foreign(paths) if !is_staged => {

@@ -139,7 +139,7 @@ fn only_a_change_that_waits_for_its_stage_is_a_danger() {
 fn half_a_commit_must_leave_each_value_old_or_new() {
     let (a, b) = (&*selects("a"), &*selects("b"));
     let (moved, scaled) = ("values: {db: orders}", &*format!("{a}, values: {{db: test, size: 2}}"));
-    let (asks, unbound) = ("valuesFromTarget: [{from: labels.a, to: variant}]", "-");
+    let (asks, unbound, retired) = ("valuesFromTarget: [{from: labels.a, to: variant}]", "-", "--");
     let [few, more, renamed] = ["x", "x w", "w"].map(|it| format!("{asks} | default {it}"));
     // The Release with its variants, and the Target: before the commit, after this job, and after the other one.
     for (releases, targets, expected) in [
@@ -157,6 +157,11 @@ fn half_a_commit_must_leave_each_value_old_or_new() {
         ([a, a, a], [unbound, "", unbound], "Installed"),
         ([a, a, a], ["", "", unbound], ""),
         ([a, a, a], [unbound, unbound, ""], ""),
+        ([a, a, a], ["", unbound, retired], "Removed"),
+        ([a, a, a], [unbound, "", retired], ""),
+        ([a, "", ""], ["a: live", "a: live", retired], "db"),
+        ([a, scaled, scaled], ["a: live", "a: live", retired], ""),
+        ([a, a, a], ["a: live", "", unbound], "db"),
         ([&few, &few, &more], ["a: x", "a: w", "a: w"], "variant"),
         ([&few, &few, &more], [unbound, "a: w", "a: w"], "variant"),
         ([&few, &few, &more], [unbound, "a: z", "a: z"], ""),
@@ -164,10 +169,13 @@ fn half_a_commit_must_leave_each_value_old_or_new() {
         ([&few, &renamed, &renamed], ["a: x", "a: x", "a: w"], "variant"),
     ] {
         let all = releases.map(|it| with_variants(it.split_once(" | ").unwrap_or((it, ""))));
-        let (recipes, bound) =
-            (all.each_ref().map(Recipe::of_release), targets.map(|it| (it != unbound).then(|| target(it))));
+        let (recipes, bound) = (
+            all.each_ref().map(Recipe::of_release),
+            targets.map(|it| (!it.starts_with(unbound)).then(|| target(it))),
+        );
         let pairs = [0, 1, 2].map(|at| Some((&recipes[at], facts(bound[at].as_ref()?))));
-        let found = halves::detour(&ObjectName::new("n", "web"), pairs).map(|it| format!("{it:?}"));
+        let found = halves::detour(&ObjectName::new("n", "web"), pairs, targets[2] == retired)
+            .map(|it| format!("{it:?}"));
         let found = found.unwrap_or_default().replace("Values({\"values.", "").replace("\"})", "");
         assert_eq!(found, expected, "{releases:?} {targets:?}");
     }
@@ -188,5 +196,22 @@ fn a_label_stays_while_the_open_rollout_may_bring_a_revision_that_needs_it() {
             (Step::new(&name, &specs[2], wanted, Vec::new()), target(before), target(after));
         let state = step.decide_all(&running, &[other], Some(facts(&old)), facts(&new));
         assert_eq!(state, expected, "{keys:?}, {before} to {after}");
+    }
+}
+
+#[test]
+fn a_deleted_release_keeps_its_values_until_it_is_uninstalled() {
+    let selected = format!("{}, targetSelector: {{matchLabels: {{a: live}}}}", selects("a"));
+    for (text, after, is_danger) in [
+        (&*selects("a"), "", true),
+        (&selects("a"), "a: live, b: x", false),
+        (&selected, "", false),
+        ("valuesFromTarget: [{from: labels.a, to: db}]", "", false),
+        ("valuesFromTarget: [{from: labels.a, to: db, optional: true}]", "", true),
+    ] {
+        let (old, new, mut found) = (target("a: live"), target(after), Findings::default());
+        let deleted = (&ObjectName::new("n", "web"), &api::Release::new("web", spec(text)));
+        found.examine_deletion(deleted, [(facts(&old), facts(&new))].into_iter());
+        assert_eq!(found.dangers.len(), usize::from(is_danger), "{text}, {after}");
     }
 }

@@ -20,8 +20,9 @@ use super::other_sets::{ByName, OtherSets};
 use crate::effect::Edit;
 use crate::interim::{self, Findings, Moment, Revisions};
 
-const IN_TWO: &str =
-    "keep the old labels, userdata and variants beside the new ones, and remove them in a later commit";
+const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
+                      remove them";
+const EARLIER_FIRST: &str = "If they are two commits already, first run the job of the earlier one";
 
 /// Returns whether an edit changes what Releases read of a Target, or which Targets they are bound to.
 fn may_matter(Edit { key, before, after }: &Edit<'_>) -> bool {
@@ -38,10 +39,8 @@ fn may_matter(Edit { key, before, after }: &Edit<'_>) -> bool {
 fn reads_differently(Edit { key, before, after }: &Edit<'_>) -> bool {
     let rules = |release: Option<&Value>| {
         let (spec, annotations) = (release?.get("spec")?, &release?["metadata"]["annotations"]);
-        let selectors = spec["overrides"].as_array().into_iter().flatten().map(|it| &it["targetSelector"]);
-        let others =
-            [&spec["targetSelector"], &spec["valuesFromTarget"], &annotations[SOURCE_VARIANTS_ANNOTATION]];
-        Some(selectors.chain(others).cloned().collect::<Vec<_>>())
+        let fields = ["targetSelector", "overrides", "valuesFromTarget"].map(|it| spec[it].clone());
+        Some((fields, annotations[SOURCE_VARIANTS_ANNOTATION].clone()))
     };
     key.own_kind() == Some("Release") && after.is_some() && rules(*before) != rules(*after)
 }
@@ -84,16 +83,19 @@ async fn dangers(
         Some(others) => others.releases(releases).await?,
         None => BTreeMap::new(),
     };
-    let has_stages = (stored.objects.edited(&edits).releases.iter())
-        .any(|(name, it)| it.spec.rollout.is_some() && releases.contains_key(name));
-    if !has_stages && anticipated.is_empty() && !is_shared {
+    let later = stored.objects.edited(&edits).releases;
+    let lingers = releases.keys().any(|it| later.get(it).is_none_or(|it| it.spec.rollout.is_some()));
+    if !lingers && anticipated.is_empty() && !is_shared {
         return Ok(Vec::new());
     }
     stored.read_targets(&namespaces).await?;
 
     let Stored { snapshot: Snapshot { cache, .. }, objects: before, revisions, selection, .. } = &stored;
     let mut whole = before.clone();
-    whole.releases.extend(anticipated);
+    for (name, release) in anticipated {
+        whole.releases.remove(&name);
+        whole.releases.extend(release.map(|it| (name, it)));
+    }
     if let Some(others) = others.as_mut().filter(|_| is_shared) {
         if before.targets.is_empty() {
             let bound = cache.release_bindings.iter().map(|it| &it.target).collect();
@@ -111,7 +113,7 @@ async fn dangers(
         states[1].releases.keys().flat_map(|it| detours(it, &profile::scope(cache, &it.namespace), states));
     let sets = sets.join(" and ");
     let advice = format!(
-        "Run the job of that set first, and then repeat this one. If that job is refused, too, {IN_TWO}"
+        "Run the job of that set first, and then repeat this one. If that job is refused, too, {IN_TWO}. {EARLIER_FIRST}"
     );
     Ok(found
         .map(|it| {
@@ -120,7 +122,7 @@ async fn dangers(
         .collect())
 }
 
-/// Returns the dangers for Targets that wait for their stage. The objects are those before the run, after it, and after the jobs of
+/// Returns the dangers for Targets that wait for their stage, or for an uninstall. The objects are those before the run, after it, and after the jobs of
 /// all sets.
 fn before_stages(
     (cache, revisions): (&Cache, &Revisions),
@@ -137,15 +139,23 @@ fn before_stages(
         });
         findings.examine((cache, revisions), (name, old, release), targets);
     }
-    let advice = "If they are two commits already, first run the job of the earlier one";
-    findings.dangers.iter().map(|it| format!("{it}. {advice}")).collect()
+    for (name, old) in earlier.releases.iter().filter(|(name, _)| !later.releases.contains_key(*name)) {
+        let bound = earlier.bound(name, &profile::scope(cache, &name.namespace));
+        findings.examine_deletion(
+            (name, old),
+            bound.into_iter().filter_map(|(name, old)| Some((old, later.facts(name)?))),
+        );
+    }
+    findings.dangers.iter().map(|it| format!("{it}. {EARLIER_FIRST}")).collect()
 }
 
 /// Returns what the middle one of the `states` does to the Release `name`, and neither of the others does.
 fn detours(name: &ObjectName, scope: &BTreeSet<Arc<str>>, states: [&Objects; 3]) -> Vec<String> {
     let moments = states
         .map(|it| Moment { release: it.releases.get(name).map(|it| &**it), bound: it.bound(name, scope) });
-    interim::detours(name, &moments)
+    interim::detours(name, &moments, |it| {
+        states[1].targets.contains_key(it) && !states[2].targets.contains_key(it)
+    })
 }
 
 /// Returns the dangers for an account that may not read the Targets, whose manifests go from `old` to `new`. It cannot tell whether

@@ -35,6 +35,8 @@ impl Objects {
         match kind {
             "Release" => {
                 let release = object.and_then(|it| it.parse::<api::Release>().ok());
+                // The workloads of a Release that is being deleted no longer change.
+                let release = release.filter(|it| it.metadata.deletion_timestamp.is_none());
                 put(&mut self.releases, name, release.map(|it| it.with_defaults().into_owned()));
             }
             "Target" => {
@@ -62,11 +64,15 @@ impl Objects {
         }
     }
 
-    /// Returns the objects with `others` in the place of their own.
+    /// Returns the objects with `others` in the place of their own. Null removes one.
     pub fn with(&self, others: &ByName) -> Self {
         let mut objects = self.clone();
         for ((kind, name), object) in others {
-            objects.set(kind, name.clone(), Raw::from_json(&object.to_string()).ok().as_ref());
+            objects.set(
+                kind,
+                name.clone(),
+                Raw::from_json(&object.to_string()).ok().filter(|_| !object.is_null()).as_ref(),
+            );
         }
         objects
     }
@@ -79,6 +85,10 @@ impl Objects {
             objects.set(&key.kind, key.object_name(), raw.as_ref());
         }
         objects
+    }
+
+    pub fn facts(&self, target: &ObjectName) -> Option<Facts<'_>> {
+        self.targets.get(target).map(|it| Facts { target: &it.0, userdata: &it.1 })
     }
 
     /// Returns the Targets that the Release `name` is bound to. Its selectors reach the namespaces in `scope`.

@@ -68,9 +68,4 @@ impl<'a> OtherSets<'a> {
         self.commits.insert(set.to_owned(), commit.clone());
         Ok(commit)
     }
-
-    /// Returns whether a set whose last commit is `base` has nothing of HEAD left to apply.
-    async fn has_caught_up(&self, base: &str) -> Result<bool, String> {
-        Ok(self.checkout.contains(base, "HEAD").await? == Some(true))
-    }
 }

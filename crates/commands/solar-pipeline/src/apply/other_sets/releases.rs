@@ -22,8 +22,6 @@ use crate::stamp::{self, Stamp};
 /// The fields that decide which Targets get which values.
 const FIELDS: [&str; 4] = ["targetSelector", "values", "overrides", "valuesFromTarget"];
 
-type Releases = BTreeMap<ObjectName, Arc<Release>>;
-
 /// A document of the kind Release, and its file.
 type Written = (PathBuf, Value);
 
@@ -65,12 +63,16 @@ fn with_fields(stored: &Release, stamp: &Stamp, spec: &Value, is_all: bool) -> O
     Some(later.with_defaults().into_owned())
 }
 
+fn releases_in(text: &str) -> impl Iterator<Item = Value> + use<> {
+    solar_input::objects(text).into_iter().flatten().filter(|it| it["kind"] == "Release")
+}
+
 /// Returns the documents of the Releases with these `names`.
 async fn documents(checkout: &Checkout, names: &[&str]) -> Result<BTreeMap<String, Vec<Written>>, String> {
     let (mut found, files) = (BTreeMap::<_, Vec<_>>::new(), checkout.files_with(names, Tree::Commit).await?);
     for file in files.intersection(&checkout.files_with(&[GROUP], Tree::Commit).await?) {
         let text = checkout.text(file).await?.unwrap_or_default();
-        for value in solar_input::objects(&text).into_iter().flatten().filter(|it| it["kind"] == "Release") {
+        for value in releases_in(&text) {
             let name = value["metadata"]["name"].as_str().unwrap_or_default().to_owned();
             found.entry(name).or_default().push((file.clone(), value));
         }
@@ -108,6 +110,30 @@ impl OtherSets<'_> {
         (self.is_other(&stamp) && repository == self.job.origin.repository).then_some(stamp)
     }
 
+    /// Returns the last commit of the `set` of `stored`, unless that has nothing of HEAD left to apply.
+    async fn base(&mut self, stored: &Release, set: &str) -> Result<Option<String>, String> {
+        let own = stored
+            .annotations()
+            .get(SOURCE_COMMIT_ANNOTATION)
+            .map(|it| it.trim_end_matches(DIRTY).to_owned());
+        let Some(base) = self.commit_of(set).await?.or(own) else { return Ok(None) };
+        Ok((self.checkout.contains(&base, "HEAD").await? != Some(true)).then_some(base))
+    }
+
+    /// Returns whether the commits that its `set` has yet to apply have removed a manifest of `stored`.
+    async fn is_deleted(&mut self, stored: &Release, set: &str) -> Result<bool, String> {
+        let (checkout, name) = (self.checkout, stored.name_any());
+        let base = self.base(stored, set).await?.unwrap_or_default();
+        let Some(base) = checkout.resolve(&base).await? else { return Ok(false) };
+        for file in checkout.changed_with(&base, &base, &[&name]).await? {
+            let text = checkout.text_in(&base, file.as_ref()).await?.unwrap_or_default();
+            if releases_in(&text).any(|it| it["metadata"]["name"] == name) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns whether the step from `stored` to `later` comes from a commit that its `set` has yet to apply. Otherwise a kustomization
     /// or a namesake explains it.
     async fn is_pending(
@@ -115,14 +141,7 @@ impl OtherSets<'_> {
         (stored, set): (&Release, &str),
         (later, files): &(Release, Vec<PathBuf>),
     ) -> Result<bool, String> {
-        let own = stored
-            .annotations()
-            .get(SOURCE_COMMIT_ANNOTATION)
-            .map(|it| it.trim_end_matches(DIRTY).to_owned());
-        let Some(base) = self.commit_of(set).await?.or(own) else { return Ok(false) };
-        if self.has_caught_up(&base).await? {
-            return Ok(false);
-        }
+        let Some(base) = self.base(stored, set).await? else { return Ok(false) };
         let mut is_pending = later.annotations() != stored.annotations();
         for file in files {
             is_pending = is_pending || self.checkout.has_touched(&base, file).await?;
@@ -130,10 +149,13 @@ impl OtherSets<'_> {
         Ok(is_pending)
     }
 
-    /// Returns those of the `stored` Releases that other sets have yet to change, as they will be.
-    pub async fn releases(&mut self, stored: &Releases) -> Result<Releases, String> {
+    /// Returns those of the `stored` Releases that other sets have yet to change, as they will be, or as `None`.
+    pub async fn releases(
+        &mut self,
+        stored: &BTreeMap<ObjectName, Arc<Release>>,
+    ) -> Result<BTreeMap<ObjectName, Option<Arc<Release>>>, String> {
         let others: Vec<_> = stored.iter().filter_map(|(name, it)| Some((name, self.stamp(it)?))).collect();
-        let mut changed = Releases::new();
+        let mut changed = BTreeMap::<_, Option<Arc<Release>>>::new();
         if others.is_empty() {
             return Ok(changed);
         }
@@ -142,16 +164,20 @@ impl OtherSets<'_> {
         for (name, stamp) in &others {
             let namesakes = written.get(&*name.name).map_or(&[][..], Vec::as_slice);
             let own = own(&stored[*name], namesakes, stamp.set.split('/').next().unwrap_or_default());
+            if namesakes.is_empty() && self.is_deleted(&stored[*name], &stamp.set).await? {
+                changed.insert((*name).clone(), None);
+                self.awaited.insert(stamp.set.clone());
+            }
             all.extend(own.iter().map(|it| (*name, stamp, *it, own.len() == 1)));
         }
         let wanted: Vec<_> = all.iter().map(|(.., (file, document), _)| (&**file, document)).collect();
         let outlines = solar_build::outlines(&self.checkout.top, &wanted)?;
         for ((name, stamp, written, is_alone), outline) in all.into_iter().zip(outlines) {
-            let stored = changed.get(name).unwrap_or(&stored[name]);
+            let stored = changed.get(name).and_then(Option::as_ref).unwrap_or(&stored[name]);
             if let Some(later) = later((stored, stamp), (written, outline), is_alone)
                 && self.is_pending((stored, &stamp.set), &later).await?
             {
-                changed.insert(name.clone(), Arc::new(later.0));
+                changed.insert(name.clone(), Some(Arc::new(later.0)));
                 self.awaited.insert(stamp.set.clone());
             }
         }

@@ -18,7 +18,7 @@ const KINDS: [&str; 3] = ["Target", "Profile", "ReleaseBinding"];
 /// A kind, a name, and the namespace if the manifest has one.
 type Id = (&'static str, String, Option<String>);
 
-/// The manifests that two commits have differently, before and after. One that is new was null.
+/// The manifests that two commits have differently, before and after. Null stands for one that is missing.
 type Steps = BTreeMap<Id, Vec<(Value, Value)>>;
 
 /// Objects by their kind and name.
@@ -96,11 +96,15 @@ impl OtherSets<'_> {
             later.extend(self.foreign(Path::new(&file)).await?.into_iter().map(|it| (file.clone(), it)));
         }
         let mut earlier = BTreeMap::<_, Vec<_>>::new();
-        for file in checkout.changed_with(base, base, &KINDS).await?.into_iter().filter(|_| !later.is_empty())
-        {
-            for (id, old) in manifests(checkout.text_in(base, Path::new(&file)).await?) {
+        for file in checkout.changed_with(base, base, &KINDS).await? {
+            let all = manifests(checkout.text_in(base, Path::new(&file)).await?);
+            for (id, old) in all.filter(|((kind, name, _), _)| !self.own.contains(&(*kind, &**name))) {
                 earlier.entry(id).or_default().push((file.clone(), old));
             }
+        }
+        let kept: BTreeSet<_> = later.iter().map(|(_, ((kind, name, _), _))| (*kind, name)).collect();
+        for (id, olds) in earlier.iter().filter(|((kind, name, _), _)| !kept.contains(&(*kind, name))) {
+            steps.insert(id.clone(), vec![(olds[0].1.clone(), Value::Null)]);
         }
         for (file, (id, new)) in later {
             let namesakes = earlier.get(&id).map_or(&[][..], Vec::as_slice);
@@ -113,7 +117,7 @@ impl OtherSets<'_> {
         Ok(steps)
     }
 
-    /// Returns those of the `stored` objects that other sets have yet to change, as they will be, and the Profiles and bindings that the
+    /// Returns those of the `stored` objects that other sets have yet to change, as they will be or as null, and the Profiles and bindings that the
     /// commit adds. Without the record of a set, its changes are those since the last commit of the run's own set.
     pub async fn selection(&mut self, stored: &ByName) -> Result<ByName, String> {
         let (mut next, mut by_set) = (ByName::new(), BTreeMap::new());
@@ -125,6 +129,10 @@ impl OtherSets<'_> {
             }
             let mut after = before.clone();
             for (old, new) in steps_of(&by_set[&set], kind, name).filter(|(old, _)| !old.is_null()) {
+                if new.is_null() {
+                    after = Value::Null;
+                    break;
+                }
                 follow(&mut after, old, new);
             }
             if after != *before {
@@ -151,7 +159,9 @@ impl OtherSets<'_> {
     pub async fn in_git(&self, targets: BTreeSet<&ObjectName>) -> Result<[ByName; 2], String> {
         let (steps, mut both) = (self.steps(self.own_commit).await?, [ByName::new(), ByName::new()]);
         for name in targets {
-            if let Some((old, new)) = steps_of(&steps, "Target", name).find(|(old, _)| !old.is_null()) {
+            if let Some((old, new)) =
+                steps_of(&steps, "Target", name).find(|(old, new)| !old.is_null() && !new.is_null())
+            {
                 for (all, manifest) in both.iter_mut().zip([old, new]) {
                     all.insert(("Target", name.clone()), placed(manifest, name));
                 }
