@@ -219,3 +219,27 @@ fn a_label_stays_until_the_other_set_has_deleted_its_release() {
     team.apply("").gives(0, &["1 pruned"]);
     clusters(&team).gives(0, &["1 changed"]);
 }
+
+#[test]
+fn a_sparse_checkout_sees_the_targets_that_it_lacks() {
+    let Some(team) = Team::new("sets-sparse") else { return };
+    for key in ["env", "tier"] {
+        target(&team, "prod", &format!("{key}: live"));
+        team.release("web", &selector(key));
+        team.repository.commit("Edit");
+        if key == "env" {
+            clusters(&team).gives(0, &[]);
+            team.apply("").gives(0, &[]);
+        }
+    }
+    team.repository.git(&["sparse-checkout", "set", "fleet"]);
+    team.apply("").is_refused(&["would be removed from"]);
+}
+
+#[test]
+fn a_checkout_without_a_commit_has_no_other_sets() {
+    let Some(team) = Team::new("sets-unborn") else { return };
+    team.repository.git(&["checkout", "--quiet", "--orphan", "first"]);
+    target(&team, "prod", "env: live");
+    clusters(&team).gives(0, &["1 created"]);
+}

@@ -5,11 +5,12 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use solar_build::is_manifest;
 use solar_process::Failure;
 
 use super::Checkout;
 
-/// How many words one call of `git grep` gets.
+/// How many words or files one call of `git grep` gets.
 const MAX_WORDS: usize = 500;
 
 /// A path that git reports as different from HEAD, or as neither tracked nor ignored.
@@ -110,7 +111,14 @@ impl Checkout {
         self.text_in("HEAD", file).await
     }
 
-    /// Returns the files that differ between the commit `base` and HEAD, and have one of the `words` in `commit`.
+    /// Returns whether the disk may lack files of HEAD.
+    pub(crate) async fn is_sparse(&self) -> Result<bool, String> {
+        let setting =
+            self.ask(async |git| git.ask(&["config", "--bool", "core.sparseCheckout"]).await).await?;
+        Ok(setting.as_deref() == Some("true"))
+    }
+
+    /// Returns the manifest files that differ between the commit `base` and HEAD, and have one of the `words` in `commit`.
     pub(crate) async fn changed_with(
         &self,
         base: &str,
@@ -119,11 +127,17 @@ impl Checkout {
     ) -> Result<Vec<String>, String> {
         let diff = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", base, "HEAD", "--"];
         let changed = self.ask(async |git| git.ask(&diff).await).await?.unwrap_or_default();
-        let mut search = vec!["grep", "-z", "--files-with-matches", "--word-regexp", "--fixed-strings"];
-        search.extend(words.iter().flat_map(|it| ["-e", it]).chain(["--no-color", commit, "--"]));
-        let found = self.ask(async |git| git.ask(&search).await).await?.unwrap_or_default();
-        let found: BTreeSet<_> = found.split('\0').filter_map(|it| Some(it.split_once(':')?.1)).collect();
-        Ok(changed.split('\0').filter(|it| found.contains(it)).map(str::to_owned).collect())
+        let changed: Vec<_> = changed.split('\0').filter(|it| is_manifest(Path::new(it))).collect();
+        let mut found = Vec::new();
+        for files in changed.chunks(MAX_WORDS) {
+            let mut search = vec!["--literal-pathspecs", "grep", "-z", "-l", "-w", "-F", "--no-color"];
+            search.extend(
+                words.iter().flat_map(|it| ["-e", it]).chain([commit, "--"]).chain(files.iter().copied()),
+            );
+            let listed = self.ask(async |git| git.ask(&search).await).await?.unwrap_or_default();
+            found.extend(listed.split('\0').filter_map(|it| Some(it.split_once(':')?.1.to_owned())));
+        }
+        Ok(found)
     }
 
     /// Returns the text of `file` in `commit`. `None` if it is no text.

@@ -29,11 +29,11 @@ pub(super) struct OtherSets<'a> {
 }
 
 impl<'a> OtherSets<'a> {
-    /// Returns `None` outside a checkout.
+    /// Returns `None` without a commit.
     pub fn new(job: &'a Job<'a>, record: &'a Record, manifests: &'a [Manifest]) -> Option<Self> {
         Some(Self {
             job,
-            checkout: job.origin.checkout.as_ref()?,
+            checkout: job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?,
             own_commit: record.last_commit(),
             own: manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect(),
             commits: BTreeMap::new(),

@@ -73,10 +73,14 @@ impl OtherSets<'_> {
         Ok(all.filter(|((kind, name, _), _)| !self.own.contains(&(*kind, &**name))).collect())
     }
 
-    /// Returns whether the commit has an object of these [`KINDS`] that the run lacks.
+    /// Returns whether the commit may have an object of these [`KINDS`] that the run lacks. It only searches the disk, because a partial
+    /// clone would download all other files.
     pub async fn may_select(&self) -> Result<bool, String> {
-        let files = self.checkout.files_with(&KINDS, Tree::Commit).await?;
-        for file in files.intersection(&self.checkout.files_with(&[GROUP], Tree::Commit).await?) {
+        if self.checkout.is_sparse().await? {
+            return Ok(true);
+        }
+        let files = self.checkout.files_with(&KINDS, Tree::Disk).await?;
+        for file in files.intersection(&self.checkout.files_with(&[GROUP], Tree::Disk).await?) {
             if !self.foreign(file).await?.is_empty() {
                 return Ok(true);
             }
@@ -117,8 +121,8 @@ impl OtherSets<'_> {
         Ok(steps)
     }
 
-    /// Returns those of the `stored` objects that other sets have yet to change, as they will be or as null, and the Profiles and bindings that the
-    /// commit adds. Without the record of a set, its changes are those since the last commit of the run's own set.
+    /// Returns those of the `stored` objects that other sets have yet to change, as they will be or as null, and the Profiles and
+    /// bindings that the commit adds. Without the record of a set, its changes are those since the last commit of the run's own set.
     pub async fn selection(&mut self, stored: &ByName) -> Result<ByName, String> {
         let (mut next, mut by_set) = (ByName::new(), BTreeMap::new());
         for (key @ (kind, name), before) in stored {
