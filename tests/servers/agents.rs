@@ -138,15 +138,12 @@ fn a_shortened_token_gets_a_warning_and_a_permanent_one_comes_from_a_secret() {
         assert_eq!(said.contains("to 86400 seconds") && said.contains("--permanent"), is_shortened, "{said}");
     }
 
-    // The test takes the part of the token controller.
-    let (command, secret) =
-        (start("--permanent"), format!("/api/v1/namespaces/{fleet}/secrets/solar-agent-lab"));
-    cluster.until("the Secret exists", None, || cluster.get(&secret).is_some());
-    let annotations = cluster.get(&secret).unwrap()["metadata"]["annotations"].take();
-    assert_eq!(annotations["kubernetes.io/service-account.name"], "solar-agent-lab");
-    cluster.patch(&secret, &json!({ "data": { "token": STANDARD.encode("lasting") } }));
-    let kubeconfig = String::from_utf8(command.wait_with_output().unwrap().stdout).unwrap();
-    assert_eq!(serde_saphyr::from_str::<Value>(&kubeconfig).unwrap()["users"][0]["user"]["token"], "lasting");
+    let kubeconfig = String::from_utf8(start("--permanent").wait_with_output().unwrap().stdout).unwrap();
+    let secret = cluster.get(&format!("/api/v1/namespaces/{fleet}/secrets/solar-agent-lab")).unwrap();
+    assert_eq!(secret["metadata"]["annotations"]["kubernetes.io/service-account.name"], "solar-agent-lab");
+    let kubeconfig = serde_saphyr::from_str::<Value>(&kubeconfig).unwrap();
+    let token = STANDARD.encode(kubeconfig["users"][0]["user"]["token"].as_str().unwrap());
+    assert!(secret["data"]["token"] == token, "the kubeconfig lacks the token of the Secret");
     let report = cluster.get(&cluster.fleet("targetreports/lab")).unwrap();
     assert_eq!(report["metadata"]["annotations"], Value::Null, "no expiry is announced");
 }
