@@ -23,11 +23,11 @@ pub struct Outline {
     pub spec: Value,
     /// The value of the annotation that lists its variants.
     pub variants: Option<String>,
-    /// The further files that have gone into the spec, from the top.
+    /// The values files and the file of defaults, relative to the top of the checkout.
     pub files: BTreeSet<PathBuf>,
 }
 
-/// Reads the `releases`, each with the path of its file from the `top` of a checkout. One that no build would accept gives `None`.
+/// Reads the `releases`, whose paths are relative to the `top` of a checkout. An invalid Release gives `None`.
 pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<Outline>>, String> {
     let read_all = || {
         let context = Context {

@@ -26,7 +26,7 @@ pub(super) enum Detour {
 }
 
 impl Recipe<'_> {
-    /// As [`Self::values`], but `variant` is the one that the chart picks.
+    /// Like [`Self::values`], but an unknown `variant` becomes `default`, as it does in the chart.
     fn effective(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
         let mut values = self.merged(release, facts)?;
         if self.variants.has(values.get("variant").and_then(|it| it.as_str()).unwrap_or_default())
@@ -41,8 +41,8 @@ impl Recipe<'_> {
 /// A Target and its Release, or `None` while they are not bound.
 pub(super) type Pair<'a> = Option<(&'a Recipe<'a>, Facts<'a>)>;
 
-/// Returns the values that differ between two pairs. If only the Release differs, those that it sets for all Targets are left out: a
-/// Target that comes or goes may have its peers' values for a while, but must not lack its own.
+/// Returns the values that differ between two pairs. If only the Release differs, its shared values are ignored.
+/// A new or leaving Target may have its peers' values for a while, but must not lack its own.
 fn own_differences(
     name: &ObjectName,
     [one, other]: [(&Recipe<'_>, Facts<'_>); 2],

@@ -68,7 +68,7 @@ enum State {
     Unprepared(BTreeSet<String>),
     /// The Target asks for a variant that only the new chart has.
     WithoutVariant,
-    /// Its revision does without what the Target has lost, but the open rollout may still bring one that does not.
+    /// The running revision does not need the removed label or userdata, but another revision of the open rollout does.
     Unsettled,
 }
 

@@ -122,8 +122,8 @@ async fn dangers(
         .collect())
 }
 
-/// Returns the dangers for Targets that wait for their stage, or for an uninstall. The objects are those before the run, after it, and after the jobs of
-/// all sets.
+/// Returns the dangers for Targets that wait for their stage or for an uninstall.
+/// The three states are before the run, after the run, and after the jobs of all sets.
 fn before_stages(
     (cache, revisions): (&Cache, &Revisions),
     [earlier, later, whole]: [&Objects; 3],
@@ -149,7 +149,7 @@ fn before_stages(
     findings.dangers.iter().map(|it| format!("{it}. {EARLIER_FIRST}")).collect()
 }
 
-/// Returns what the middle one of the `states` does to the Release `name`, and neither of the others does.
+/// Describes the effects on the Release `name` that only the second of the three `states` has.
 fn detours(name: &ObjectName, scope: &BTreeSet<Arc<str>>, states: [&Objects; 3]) -> Vec<String> {
     let moments = states
         .map(|it| Moment { release: it.releases.get(name).map(|it| &**it), bound: it.bound(name, scope) });
@@ -158,8 +158,8 @@ fn detours(name: &ObjectName, scope: &BTreeSet<Arc<str>>, states: [&Objects; 3])
     })
 }
 
-/// Returns the dangers for an account that may not read the Targets, whose manifests go from `old` to `new`. It cannot tell whether
-/// their job has run, so only what is wrong in either order counts.
+/// Returns the dangers for an account that may not read the Targets. Their manifests change from `old` to `new`.
+/// The account cannot tell whether their job has run, so a danger must exist in both job orders.
 fn in_any_order(stored: &Objects, edits: &[&Edit<'_>], [old, new]: &[ByName; 2]) -> Vec<String> {
     let scope = new.keys().map(|(_, name)| name.namespace.clone()).collect();
     let (before, theirs) = (&stored.with(old), &stored.with(new));

@@ -25,7 +25,7 @@ const FIELDS: [&str; 4] = ["targetSelector", "values", "overrides", "valuesFromT
 /// A document of the kind Release, and its file.
 type Written = (PathBuf, Value);
 
-/// Returns those of the documents with the name of `stored` that belong to it. Several are a manifest and its patches.
+/// Returns the `namesakes` that belong to `stored`. Several results are a manifest and its patches.
 fn own<'a>(stored: &Release, namesakes: &'a [Written], default_namespace: &str) -> Vec<&'a Written> {
     let file = stored.annotations().get(SOURCE_FILE_ANNOTATION);
     let is_in = |it: &Written, default: &str| {
@@ -80,7 +80,7 @@ async fn documents(checkout: &Checkout, names: &[&str]) -> Result<BTreeMap<Strin
     Ok(found)
 }
 
-/// Returns `stored` as a document has it, and the files that have gone into that. `None` if it makes no difference.
+/// Returns the next state of `stored` and its source files, or `None` if the document changes nothing.
 fn later(
     (stored, stamp): (&Release, &Stamp),
     ((file, document), outline): (&Written, Option<Outline>),
@@ -149,7 +149,7 @@ impl OtherSets<'_> {
         Ok(is_pending)
     }
 
-    /// Returns those of the `stored` Releases that other sets have yet to change, as they will be, or as `None`.
+    /// Returns the next state of each `stored` Release that another set has yet to change. A deleted Release is `None`.
     pub async fn releases(
         &mut self,
         stored: &BTreeMap<ObjectName, Arc<Release>>,

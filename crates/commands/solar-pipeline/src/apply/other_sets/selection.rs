@@ -18,7 +18,7 @@ const KINDS: [&str; 3] = ["Target", "Profile", "ReleaseBinding"];
 /// A kind, a name, and the namespace if the manifest has one.
 type Id = (&'static str, String, Option<String>);
 
-/// The manifests that two commits have differently, before and after. Null stands for one that is missing.
+/// The old and the new version of each changed manifest. A missing manifest is null.
 type Steps = BTreeMap<Id, Vec<(Value, Value)>>;
 
 /// Objects by their kind and name.
@@ -121,8 +121,8 @@ impl OtherSets<'_> {
         Ok(steps)
     }
 
-    /// Returns those of the `stored` objects that other sets have yet to change, as they will be or as null, and the Profiles and
-    /// bindings that the commit adds. Without the record of a set, its changes are those since the last commit of the run's own set.
+    /// Returns the next state of each `stored` object that another set has yet to change. A deleted object is null.
+    /// New Profiles and bindings are included. If a set's record is unreadable, the last commit of the run's own set is the base.
     pub async fn selection(&mut self, stored: &ByName) -> Result<ByName, String> {
         let (mut next, mut by_set) = (ByName::new(), BTreeMap::new());
         for (key @ (kind, name), before) in stored {
