@@ -15,7 +15,7 @@ use super::team::{COMPONENT, ERROR, Ended, Job, TARGET, Team, VERSION};
 
 impl Team {
     /// Starts a controller, with the Target `edge` and all that its Releases need.
-    fn controller(&self) -> Program {
+    pub fn controller(&self) -> Program {
         let secret = json!({
             "metadata": { "name": "push" },
             "type": "kubernetes.io/dockerconfigjson",
@@ -32,7 +32,7 @@ impl Team {
     }
 
     /// Lets the cluster of `edge` install and report each chart, until `is_done`.
-    fn report_until(&self, what: &str, mut is_done: impl FnMut() -> bool) {
+    pub fn report_until(&self, what: &str, mut is_done: impl FnMut() -> bool) {
         let mut reported = Value::Null;
         self.cluster.until(what, None, || {
             let status = self.get("Target", "edge")["status"].take();
@@ -62,15 +62,15 @@ impl Team {
     fn install(&self, more: &str) {
         self.release("web", &format!("targetSelector: {{}}, {more}"));
         self.merge().gives(0, &[]);
-        self.report_until("it is installed", || {
-            self.cluster
-                .condition("releases/web", "Installed")
-                .is_some_and(|[_, reason, _]| reason == "UpToDate")
-        });
+        self.report_until("it is installed", || self.is_installed());
+    }
+
+    pub fn is_installed(&self) -> bool {
+        self.cluster.condition("releases/web", "Installed").is_some_and(|[_, reason, _]| reason == "UpToDate")
     }
 
     /// Returns the status of the rollout of `web`, once the controller has seen its spec.
-    fn rollout(&self) -> Value {
+    pub fn rollout(&self) -> Value {
         let mut web = Value::Null;
         self.cluster.until("the status is current", None, || {
             web = self.get("Release", "web");

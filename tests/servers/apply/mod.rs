@@ -13,3 +13,4 @@ mod rights;
 mod sets;
 mod stops;
 mod team;
+mod unseen;

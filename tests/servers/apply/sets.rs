@@ -1,24 +1,24 @@
 //! One commit changes the Targets in one set, and their Releases in another.
 
-use super::team::{Ended, TARGET, Team, manifest};
+use super::team::{Ended, TARGET, Team, VERSION, manifest};
 
-fn target(team: &Team, name: &str, labels: &str) {
+pub fn target(team: &Team, name: &str, labels: &str) {
     let text = manifest("Target", &format!("{name}, labels: {{{labels}}}"), TARGET);
     team.repository.write(&format!("clusters/{name}.yaml"), text);
 }
 
-/// Runs the job of a set with an account that may read the record of the other.
-fn job(team: &Team, set: &str) -> Ended {
-    let admin = team.cluster.path("kubeconfig");
-    team.run(&format!("apply -f {set} --name {set} --prune --kubeconfig {}", admin.display()))
+/// Runs the job for `path`, whose folder names the set. Its account may read the record of the other set.
+pub fn job(team: &Team, path: &str) -> Ended {
+    let (admin, set) = (team.cluster.path("kubeconfig"), path.split('/').next().unwrap());
+    team.run(&format!("apply -R -f {path} --name {set} --prune --kubeconfig {}", admin.display()))
 }
 
-fn clusters(team: &Team) -> Ended {
+pub fn clusters(team: &Team) -> Ended {
     job(team, "clusters")
 }
 
 /// Renames a label on the Target and in the files that `write` makes for its key.
-fn rename(case: &str, cause: &str, write: impl Fn(&Team, &str)) {
+pub fn rename(case: &str, cause: &str, write: impl Fn(&Team, &str)) {
     let Some(team) = Team::new(case) else { return };
     let commit = |labels: &str, key: &str| {
         target(&team, "prod", labels);
@@ -39,7 +39,7 @@ fn rename(case: &str, cause: &str, write: impl Fn(&Team, &str)) {
     team.apply("").gives(0, &["1 changed"]);
 }
 
-fn selector(key: &str) -> String {
+pub fn selector(key: &str) -> String {
     format!("targetSelector: {{matchLabels: {{{key}: live}}}}")
 }
 
@@ -89,6 +89,85 @@ fn a_new_target_waits_for_the_variant_that_another_set_adds() {
     team.repository.commit("Add its Target");
     clusters(&team).is_refused(&["lacks the variant that the Target asks for"]);
     team.apply(&team.push_flags()).gives(0, &["1 changed"]);
+}
+
+/// Gives the Target `edge` new userdata, and commits all files.
+fn grow(team: &Team, size: &str) {
+    let spec = format!("{TARGET}, reportInterval: 1h, userdata: {{size: {size}}}");
+    team.repository.write("clusters/edge.yaml", manifest("Target", "edge", &spec));
+    team.repository.commit("Edit");
+}
+
+const SIZED: &str =
+    "targetSelector: {}, valuesFromTarget: [{from: userdata.size, to: size}], targetNamespace: shop";
+const MIXED: &str = "gets the new values.size without the rest of the change";
+
+#[test]
+fn new_userdata_waits_for_the_rollout_of_the_version_in_its_commit() {
+    let Some(team) = Team::new("sets-version") else { return };
+    let _controller = team.controller();
+    let release = |version: &str| {
+        team.create(
+            "ComponentVersion",
+            version,
+            &VERSION.replace("1.0.0", &format!("{}.0.0", &version[1..])),
+        );
+        let stages = "rollout: {firstInstall: AtOnce, stages: [{name: all, approval: Manual}]}";
+        team.write("Release", "web", &format!("componentVersionRef: {{name: {version}}}, {SIZED}, {stages}"));
+    };
+    let reaches = |reason: &str| {
+        team.rollout();
+        team.report_until(reason, || {
+            team.cluster.condition("releases/web", "RolledOut").is_some_and(|it| it[1] == reason)
+        });
+    };
+    release("v1");
+    grow(&team, "small");
+    clusters(&team).gives(0, &[]);
+    team.apply("").gives(0, &[]);
+    team.report_until("it is installed", || team.is_installed());
+
+    release("v2");
+    grow(&team, "large");
+    clusters(&team).is_refused(&[MIXED]);
+    team.apply("").gives(0, &["1 changed"]);
+    reaches("AwaitingApproval");
+    clusters(&team).is_refused(&[MIXED]);
+    team.repository.write("README.md", "The fleet\n");
+    team.repository.commit("Change neither set");
+    clusters(&team).is_refused(&[MIXED]);
+    team.run("rollout approve web --stage all").gives(0, &[]);
+    reaches("Complete");
+    clusters(&team).gives(0, &["1 changed"]);
+
+    // A commit of its own may change a Target during a rollout, even if its job has skipped the commit before.
+    release("v3");
+    team.merge().gives(0, &["1 changed"]);
+    reaches("AwaitingApproval");
+    grow(&team, "small");
+    clusters(&team).gives(0, &["1 changed"]);
+}
+
+#[test]
+fn new_userdata_does_not_come_with_new_files_of_a_chart() {
+    let Some(team) = Team::new("sets-files") else { return };
+    let base = |db: &str| {
+        let text = format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: shop}}\ndata: {{db: {db}}}\n");
+        team.repository.write("base/db.yaml", text);
+    };
+    team.repository.write("shop/kustomization.yaml", "resources: [../base/db.yaml]\n");
+    team.write("Release", "shop", &format!("chart: {{url: 'file://../shop'}}, {SIZED}, rollout: {{}}"));
+    base("orders");
+    grow(&team, "small");
+    clusters(&team).gives(0, &[]);
+    team.apply(&team.push_flags()).gives(0, &[]);
+
+    team.repository.write("shop/README.md", "The shop\n");
+    grow(&team, "medium");
+    clusters(&team).gives(0, &["1 changed"]);
+    base("archive");
+    grow(&team, "large");
+    clusters(&team).is_refused(&[MIXED]);
 }
 
 #[test]

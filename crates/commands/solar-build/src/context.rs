@@ -21,7 +21,12 @@ pub(crate) struct Context<'a> {
     pub warnings: Mutex<BTreeSet<String>>,
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
+    pub fn new(root: Root, programs: &'a Programs, access: Access<'a>) -> Self {
+        let (dependencies, values_files, used, warnings) = Default::default();
+        Self { root, programs, access, dependencies, values_files, used, warnings }
+    }
+
     pub fn warn(&self, warning: String) {
         lock(&self.warnings).insert(warning);
     }

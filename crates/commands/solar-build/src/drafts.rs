@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 
 use serde_json::Value;
 use solar_process::git::top;
@@ -15,7 +15,7 @@ use crate::mirror::Mirror;
 use crate::programs::Programs;
 use crate::release::{Origin, Request};
 use crate::root::Root;
-use crate::{Access, Object, Options, helm, kustomize, parallel};
+use crate::{Access, Object, Options, kustomize, parallel};
 
 /// What to build. All paths are absolute, and have no `..`.
 pub struct Drafts<'a> {
@@ -62,15 +62,8 @@ pub fn build(drafts: &Drafts<'_>, options: &Options<'_>, access: Access<'_>) -> 
     let mirror = Mirror::of(path)?;
     drafts.files.iter().try_for_each(|(file, text)| mirror.put(file, text))?;
     let (ignored, absent) = checkout.map(|it| (it.ignored, it.absent)).unwrap_or_default();
-    let context = &Context {
-        root: Root::new(path.to_owned(), ignored, absent).with_stand_in(mirror.top()),
-        programs: &programs,
-        access,
-        dependencies: helm::Dependencies::default(),
-        values_files: Mutex::default(),
-        used: Mutex::default(),
-        warnings: Mutex::default(),
-    };
+    let root = Root::new(path.to_owned(), ignored, absent).with_stand_in(mirror.top());
+    let context = &Context::new(root, &programs, access);
 
     let (mut finder, mut requests) = (Finder::new(&context.root, checkout_top.as_deref()), Vec::new());
     for (file, release) in drafts.releases {
@@ -112,15 +105,8 @@ fn kustomize_with(context: &Context<'_>, folder: &Path, kustomization: &Value) -
     let mirror = Mirror::of(context.root.path())?;
     let name = kustomize::file_in(folder).unwrap_or(kustomize::FILES[0]);
     mirror.put(&folder.join(name), &kustomization.to_string())?;
-    let own = Context {
-        root: Root::new(context.root.path().to_owned(), BTreeSet::new(), BTreeSet::new())
-            .with_stand_in(mirror.top()),
-        dependencies: helm::Dependencies::default(),
-        values_files: Mutex::default(),
-        used: Mutex::default(),
-        warnings: Mutex::default(),
-        ..*context
-    };
+    let root = Root::new(context.root.path().to_owned(), BTreeSet::new(), BTreeSet::new());
+    let own = Context::new(root.with_stand_in(mirror.top()), context.programs, context.access);
     let place = mirror.place(folder)?;
     let fault = kustomize::Inputs::of(&own, &place).into_first_error();
     fault.map_or_else(|| kustomize::printed(&own, &place), Err).map_err(|why| mirror.translate(&why))

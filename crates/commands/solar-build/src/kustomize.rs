@@ -37,6 +37,11 @@ pub(crate) fn file_in(folder: &Path) -> Option<&'static str> {
     FILES.into_iter().find(|name| folder.join(name).symlink_metadata().is_ok())
 }
 
+/// Returns whether `folder` has a kustomization.
+pub fn has_kustomization(folder: &Path) -> bool {
+    file_in(folder).is_some()
+}
+
 /// Returns the objects that kustomize prints for `folder`, which is a part of a chart, and the documents of its encrypted files.
 /// `has_key` says whether the Release has `spec.decryption`.
 pub(crate) fn build(

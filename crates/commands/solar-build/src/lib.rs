@@ -36,8 +36,8 @@ mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -53,7 +53,7 @@ use self::defaults::Finder;
 use self::folder::Recipe;
 use self::git::WorkTree;
 pub use self::helm::{Access, PlainHttp};
-pub use self::kustomize::without_quotes;
+pub use self::kustomize::{has_kustomization, without_quotes};
 pub use self::outline::{Outline, outlines};
 use self::parallel::lock;
 use self::programs::Programs;
@@ -124,15 +124,7 @@ pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) 
         Ok(opened) => opened,
         Err(why) => return failed(why),
     };
-    let context = Context {
-        root,
-        programs: &programs,
-        access,
-        dependencies: helm::Dependencies::default(),
-        values_files: Mutex::default(),
-        used: Mutex::default(),
-        warnings: Mutex::default(),
-    };
+    let context = Context::new(root, &programs, access);
     let top = options.commit.map(Commit::top).or(checkout.as_ref().map(|it| &*it.top));
     let mut finder = Finder::new(&context.root, top);
     let objects = build_all(&context, &mut finder, sources, options, checkout.as_ref());

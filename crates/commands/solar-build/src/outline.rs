@@ -1,8 +1,7 @@
 //! Reads Releases as a build would, but makes no chart and runs no program.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -10,11 +9,12 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 use crate::defaults::{self, Finder};
+use crate::folder::Recipe;
 use crate::parallel::lock;
 use crate::programs::Programs;
 use crate::release::{Origin, Request};
 use crate::root::Root;
-use crate::{Access, helm};
+use crate::{Access, kustomize};
 
 /// A Release without its chart.
 #[derive(Debug, Default)]
@@ -25,20 +25,23 @@ pub struct Outline {
     pub variants: Option<String>,
     /// The values files and the file of defaults, relative to the top of the checkout.
     pub files: BTreeSet<PathBuf>,
+    /// The files and folders from which its chart is made, also relative to the top.
+    pub chart: BTreeSet<PathBuf>,
+}
+
+impl Outline {
+    /// Returns whether `file`, which is relative to the top of the checkout, may go into its chart.
+    pub fn has_in_chart(&self, file: &Path) -> bool {
+        file.ancestors().any(|it| self.chart.contains(it))
+    }
 }
 
 /// Reads the `releases`, whose paths are relative to the `top` of a checkout. An invalid Release gives `None`.
 pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<Outline>>, String> {
     let read_all = || {
-        let context = Context {
-            root: Root::new(top.to_owned(), BTreeSet::new(), BTreeSet::new()),
-            programs: &Programs::new(Duration::ZERO, CancellationToken::new())?,
-            access: Access::default(),
-            dependencies: helm::Dependencies::default(),
-            values_files: Mutex::default(),
-            used: Mutex::default(),
-            warnings: Mutex::default(),
-        };
+        let root = Root::new(top.to_owned(), BTreeSet::new(), BTreeSet::new());
+        let programs = Programs::new(Duration::ZERO, CancellationToken::new())?;
+        let context = Context::new(root, &programs, Access::default());
         let mut finder = Finder::new(&context.root, Some(top));
         Ok(releases.iter().map(|(file, release)| read(&context, &mut finder, file, release)).collect())
     };
@@ -52,9 +55,25 @@ fn read(context: &Context<'_>, finder: &mut Finder<'_>, file: &Path, release: &V
     let origin = Origin { name: file.display().to_string(), folder: real.parent()?.to_owned(), real };
     let merged = finder.merge(&origin, release.clone())?;
     let defaults = merged["metadata"]["annotations"][defaults::ANNOTATION].as_str().map(str::to_owned);
-    let outline = Request::read(context, &origin, merged, None).into_outline();
+    let request = Request::read(context, &origin, merged, None);
+    let chart = request.recipe().map(|it| chart_paths(context, it)).unwrap_or_default();
+    let outline = request.into_outline();
     let values_files = std::mem::take(&mut *lock(&context.values_files));
     let files =
         values_files.iter().map(|it| context.root.show(it)).chain(defaults).map(PathBuf::from).collect();
-    outline.map(|(spec, variants)| Outline { spec, variants, files })
+    outline.map(|(spec, variants)| Outline { spec, variants, files, chart })
+}
+
+fn chart_paths(context: &Context<'_>, Recipe { folder, objects, .. }: &Recipe) -> BTreeSet<PathBuf> {
+    let variants = objects.iter().flat_map(|it| &it.variants).flat_map(BTreeMap::values);
+    let inputs = |folder: &PathBuf| {
+        if !kustomize::has_kustomization(folder) {
+            return vec![folder.clone()];
+        }
+        // A kustomization only takes the files that it lists.
+        let paths = kustomize::Inputs::of(context, folder).paths.into_iter();
+        paths.map(|it| kustomize::file_in(&it).map_or_else(|| it.clone(), |name| it.join(name))).collect()
+    };
+    let all = variants.chain([folder]).flat_map(inputs);
+    all.filter_map(|it| Some(it.strip_prefix(context.root.path()).ok()?.to_owned())).collect()
 }

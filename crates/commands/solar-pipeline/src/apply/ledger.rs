@@ -31,7 +31,7 @@ pub(super) struct Ledger<'a> {
 }
 
 impl<'a> Ledger<'a> {
-    pub async fn read(client: &'a Client, set: &Set) -> Result<Self, String> {
+    fn empty(client: &'a Client, set: &Set) -> Self {
         let key = Key {
             group: String::new(),
             kind: "ConfigMap".into(),
@@ -44,14 +44,27 @@ impl<'a> Ledger<'a> {
             is_namespaced: true,
             is_new: false,
         };
-        let endpoint = resource.at(client, &key);
-        let stored = endpoint
-            .get()
-            .await
-            .map_err(|problem| format!("cannot read the set's record, {key}: {problem}"))?;
-        let parse = |it: &Value| Record::parse(set, &serde_json::from_value(it.clone()).unwrap_or_default());
-        let record = stored.as_ref().map(parse).transpose()?.unwrap_or_default();
-        Ok(Self { endpoint, key, stored, record })
+        Self { endpoint: resource.at(client, &key), key, stored: None, record: Record::default() }
+    }
+
+    pub async fn read(client: &'a Client, set: &Set) -> Result<Self, String> {
+        let empty = Self::empty(client, set);
+        let stored = empty.endpoint.get().await;
+        let stored =
+            stored.map_err(|problem| format!("cannot read the set's record, {}: {problem}", empty.key))?;
+        Ok(Self { record: parse(set, stored.as_ref())?, stored, ..empty })
+    }
+
+    /// Reads the record of another set. The inner error says why this run must do without it.
+    pub async fn peek(client: &'a Client, set: &Set) -> Result<Result<Record, String>, String> {
+        let Self { endpoint, key, .. } = Self::empty(client, set);
+        match endpoint.get().await {
+            Ok(stored) => Ok(parse(set, stored.as_ref())),
+            Err(Problem::Forbidden(_)) => Ok(Err(format!("this account may not get {key}"))),
+            Err(problem) => {
+                Err(format!("cannot tell what set {set} has yet to apply: cannot read {key}: {problem}"))
+            }
+        }
     }
 
     /// Fails if the set is new, and one of the same name has its record in a namespace of the `manifests`. With a forgotten
@@ -152,6 +165,12 @@ impl<'a> Ledger<'a> {
         };
         futures::future::try_join(renewals, work).await.map(|((), result)| result)
     }
+}
+
+/// Returns the record in a ConfigMap, or an empty record without one.
+fn parse(set: &Set, stored: Option<&Value>) -> Result<Record, String> {
+    let Some(stored) = stored else { return Ok(Record::default()) };
+    Record::parse(set, &serde_json::from_value(stored.clone()).unwrap_or_default())
 }
 
 /// Returns `record` with a new or renewed lock.

@@ -46,13 +46,18 @@ pub(super) struct Manifest {
 impl Manifest {
     /// Returns the value of [`Stamp::manifest`](crate::stamp::Stamp::manifest).
     pub fn hash(&self) -> String {
-        fields::hash(&without_notes(&self.object.value))
+        hash(&self.object.value)
     }
 
     /// Returns an error about this object.
     pub fn error(&self, why: impl std::fmt::Display) -> String {
         format!("{}: {}: {why}", self.object.file, self.key)
     }
+}
+
+/// Like [`Manifest::hash`], for a [normalized](normalize) object.
+pub(super) fn hash(object: &Value) -> String {
+    fields::hash(&without_notes(object))
 }
 
 /// Returns `object` without its status, and without what only says who has applied it, and from where.

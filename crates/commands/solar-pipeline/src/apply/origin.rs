@@ -33,6 +33,8 @@ pub struct Origin {
     pub files: Vec<PathBuf>,
     /// Whether they are read with `-R`.
     pub is_recursive: bool,
+    /// The paths on which their build depends.
+    pub read: Reads,
 }
 
 impl Origin {
@@ -56,7 +58,8 @@ impl Origin {
             format!("{}{depth}", shown(path.canonicalize().as_ref().unwrap_or(path)))
         };
         let paths = files.iter().map(recorded).collect();
-        let plain = Self { paths, files: files.to_vec(), is_recursive, ..Self::default() };
+        let plain =
+            Self { paths, files: files.to_vec(), is_recursive, read: read.clone(), ..Self::default() };
         let Some(checkout) = checkout else { return Ok(plain) };
 
         // Jobs leave files such as plan.md in the checkout, and other code shares the repository.

@@ -38,12 +38,19 @@ enum Content<'a> {
     Words(Vec<&'a str>),
 }
 
+/// Returns the words of a text that cannot be parsed, such as a template.
+pub(super) fn words(text: &str) -> Vec<&str> {
+    text.split(|it: char| it.is_whitespace() || "\"',:{}".contains(it)).filter(|it| !it.is_empty()).collect()
+}
+
+/// Returns whether the [`words`] have a `field`, which is a key and its value.
+pub(super) fn has_field(words: &[&str], field: [&str; 2]) -> bool {
+    words.windows(2).any(|it| it == field)
+}
+
 impl<'a> Content<'a> {
     fn of(text: &'a str) -> Self {
-        let words = || {
-            text.split(|it: char| it.is_whitespace() || "\"',:{}".contains(it)).filter(|it| !it.is_empty())
-        };
-        solar_input::written_objects(text).map_or_else(|_| Self::Words(words().collect()), Self::Objects)
+        solar_input::written_objects(text).map_or_else(|_| Self::Words(words(text)), Self::Objects)
     }
 
     fn has(&self, key: &Key) -> Match {
@@ -68,7 +75,7 @@ impl<'a> Content<'a> {
         match self {
             Self::Objects(all) => all.iter().map(of_object).max().unwrap_or(Match::No),
             Self::Words(words) => {
-                let has = |pair: [&str; 2]| words.windows(2).any(|it| it == pair);
+                let has = |field| has_field(words, field);
                 if has(["kind", &key.kind]) && has(["name", &key.name]) { Match::Maybe } else { Match::No }
             }
         }

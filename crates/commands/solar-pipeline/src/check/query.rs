@@ -4,6 +4,22 @@
 
 /// The functions that return the values of their argument, or a summary of them, and so hide what a comparison has dropped.
 const SUMMARIES: [&str; 9] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc", "topk", "bottomk"];
+/// The functions that return an amount. Its value 1 does not mean success.
+const AMOUNTS: [&str; 13] = [
+    "sum",
+    "count",
+    "count_values",
+    "group",
+    "sum_over_time",
+    "count_over_time",
+    "increase",
+    "changes",
+    "resets",
+    "rate",
+    "irate",
+    "delta",
+    "idelta",
+];
 const ABSENCES: [&str; 2] = ["absent", "absent_over_time"];
 const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
 /// The most parentheses that are looked into.
@@ -88,18 +104,34 @@ fn argument<'a>(tokens: &[Token<'a>], is_wanted: Filter) -> Option<&'a str> {
     }
 }
 
-/// Returns the comparisons whose results are the samples of `text`, each with whether it has `bool`. It looks into the calls of the
-/// functions that it `sees_through`.
-fn outermost(text: &str, sees_through: Filter, depth: usize) -> Vec<(&str, bool)> {
-    let mut found = Vec::new();
-    for mut side in tokens(text).split(|it| it.is(&["or"])) {
+/// Returns the operands that give the samples of an expression their values. Each argument of a function counts as an operand.
+fn operands<'a, 'b>(tokens: &'b [Token<'a>]) -> impl Iterator<Item = &'b [Token<'a>]> {
+    tokens.split(|it| it.is(&["or", ","])).map(|mut side| {
         while let [modifier, Token::Group(_), rest @ ..] = side
             && modifier.is(&["on", "ignoring"])
         {
             side = rest;
         }
         // The right side of these only selects among the samples of the left one.
-        let values = side.split(|it| it.is(&["and", "unless"])).next().unwrap_or_default();
+        side.split(|it| it.is(&["and", "unless"])).next().unwrap_or_default()
+    })
+}
+
+/// Returns the function whose [amount](AMOUNTS) the samples of `text` are, if there is one.
+fn amount(text: &str, depth: usize) -> Option<&str> {
+    operands(&tokens(text)).find_map(|values| match values {
+        [Token::Word(name), ..] if argument(values, |it| it.is(&AMOUNTS)).is_some() => Some(*name),
+        _ if depth == MAX_DEPTH => None,
+        [Token::Group(inner)] => amount(inner, depth + 1),
+        _ => amount(argument(values, |it| !it.is(&ABSENCES))?, depth + 1),
+    })
+}
+
+/// Returns the comparisons whose results are the samples of `text`, each with whether it has `bool`. It looks into the calls of the
+/// functions that it `sees_through`.
+fn outermost(text: &str, sees_through: Filter, depth: usize) -> Vec<(&str, bool)> {
+    let mut found = Vec::new();
+    for values in operands(&tokens(text)) {
         let inner = match (values.iter().rposition(|it| it.is(&COMPARISONS)).map(|at| &values[at..]), values)
         {
             (Some([Token::Word(operator), rest @ ..]), _) => {
@@ -136,19 +168,18 @@ pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
         });
     }
     // Only `absent` says something about all samples that a comparison keeps.
-    let all = found(|it| !it.is(&ABSENCES));
-    if let Some((operator, _)) = all.iter().find(|(_, has_bool)| !has_bool) {
+    if let Some((operator, _)) = found(|it| !it.is(&ABSENCES)).iter().find(|(_, has_bool)| !has_bool) {
         return Err(format!(
             "--query compares with `{operator}` without `bool`, which hides the samples that fail: give --below or --above instead. \
              Within `count`, keep the comparison, and add those"
         ));
     }
-    if all.len() > found(|it| !it.is(&ABSENCES) && !it.is(&["sum"])).len() {
-        return Err("--query adds up the results of a comparison, so it may return 1 while other samples fail: take their `min`, or \
-                    give --below or --above"
-            .to_owned());
-    }
-    Ok(())
+    amount(query, 0).map_or(Ok(()), |function| {
+        Err(format!(
+            "--query returns the result of `{function}`, which is also 1 for one error, or for one good sample among bad ones: give \
+             --below or --above"
+        ))
+    })
 }
 
 #[cfg(test)]
@@ -199,7 +230,18 @@ mod tests {
             ("min(sum(ready == bool 1) by (zone))", counts),
             ("clamp_max(ready >= 1, 1)", counts),
             ("count(ready == 0) == bool 0", compares),
-            ("sum(up)", measures),
+            ("sum(ready)", counts),
+            ("SUM by (zone) (ready) or vector(0)", counts),
+            ("(scalar(count(ready)))", counts),
+            ("clamp_max(sum(ready), 1)", counts),
+            ("increase(restarts[10m])", counts),
+            ("histogram_quantile(0.9, sum(rate(seconds[5m])) by (le))", counts),
+            ("sum(ready) / count(ready)", measures),
+            ("sum(ready) == bool count(ready)", compares),
+            ("min(ready) and on () sum(requests)", measures),
+            ("absent(sum(errors))", measures),
+            ("max by (pod) (ready)", measures),
+            ("rate", measures),
             ("errors / (requests > 0)", measures),
             ("(a < bool 1) * (b < bool 1)", measures),
             ("latency and requests > 10", measures),

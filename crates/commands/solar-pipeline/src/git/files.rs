@@ -118,6 +118,13 @@ impl Checkout {
         Ok(setting.as_deref() == Some("true"))
     }
 
+    /// Returns the files that differ between two commits, from the top.
+    pub(crate) async fn changed(&self, earlier: &str, later: &str) -> Result<Vec<String>, String> {
+        let diff = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", earlier, later, "--"];
+        let changed = self.ask(async |git| git.ask(&diff).await).await?.unwrap_or_default();
+        Ok(changed.split_terminator('\0').map(str::to_owned).collect())
+    }
+
     /// Returns the manifest files that differ between the commit `base` and HEAD, and have one of the `words` in `commit`.
     pub(crate) async fn changed_with(
         &self,
@@ -125,9 +132,9 @@ impl Checkout {
         commit: &str,
         words: &[&str],
     ) -> Result<Vec<String>, String> {
-        let diff = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", base, "HEAD", "--"];
-        let changed = self.ask(async |git| git.ask(&diff).await).await?.unwrap_or_default();
-        let changed: Vec<_> = changed.split('\0').filter(|it| is_manifest(Path::new(it))).collect();
+        let changed = self.changed(base, "HEAD").await?;
+        let changed: Vec<_> =
+            changed.iter().map(String::as_str).filter(|it| is_manifest(Path::new(it))).collect();
         let mut found = Vec::new();
         for files in changed.chunks(MAX_WORDS) {
             let mut search = vec!["--literal-pathspecs", "grep", "-z", "-l", "-w", "-F", "--no-color"];

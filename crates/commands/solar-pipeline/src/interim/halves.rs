@@ -23,6 +23,8 @@ pub(super) enum Detour {
     Removed,
     Installed,
     Values(BTreeSet<String>),
+    /// It loses these values of its own.
+    Lost(BTreeSet<String>),
 }
 
 impl Recipe<'_> {
@@ -92,22 +94,31 @@ pub fn detours(
     retires: impl Fn(&ObjectName) -> bool,
 ) -> Vec<String> {
     let recipes = moments.each_ref().map(|it| it.release.map(Recipe::of_release));
-    let mut found = BTreeMap::<_, Vec<_>>::new();
-    for target in moments.iter().flat_map(|it| it.bound.keys().copied()).collect::<BTreeSet<_>>() {
+    let targets: BTreeSet<_> = moments.iter().flat_map(|it| it.bound.keys().copied()).collect();
+    let found = targets.into_iter().filter_map(|target| {
         let pairs = [0, 1, 2].map(|at| recipes[at].as_ref().zip(moments[at].bound.get(target).copied()));
-        if let Some(detour) = detour(name, pairs, retires(target)) {
-            found.entry(detour).or_default().push(target);
-        }
+        Some((target, detour(name, pairs, retires(target))?))
+    });
+    describe(name, found)
+}
+
+/// Returns a clause for each group of `targets` with the same detour of the Release `name`.
+pub(super) fn describe<'a>(
+    name: &ObjectName,
+    targets: impl Iterator<Item = (&'a ObjectName, Detour)>,
+) -> Vec<String> {
+    let mut found = BTreeMap::<_, Vec<_>>::new();
+    for (target, detour) in targets {
+        found.entry(detour).or_default().push(target);
     }
+    let named = |paths: BTreeSet<String>| listed_grouped(&Vec::from_iter(&paths), MAX_NAMED);
     let clause = |(detour, targets): (Detour, Vec<&ObjectName>)| {
         let targets = listed_grouped(&targets, MAX_NAMED);
         let result = match detour {
             Detour::Removed => format!("be removed from {targets}"),
             Detour::Installed => format!("be installed on {targets}"),
-            Detour::Values(paths) => format!(
-                "give {targets} neither the old nor the new {}",
-                listed_grouped(&Vec::from_iter(&paths), MAX_NAMED)
-            ),
+            Detour::Values(paths) => format!("give {targets} neither the old nor the new {}", named(paths)),
+            Detour::Lost(paths) => format!("give {targets} another {}", named(paths)),
         };
         format!("Release {name} would {result}")
     };

@@ -4,6 +4,7 @@
 //! revision meets the new Target. `plan` and `apply` both ask here whether the result is the old or the new state.
 
 mod halves;
+mod losses;
 #[cfg(test)]
 mod tests;
 
@@ -22,6 +23,7 @@ use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Settings, flatten};
 
 pub use self::halves::{Moment, detours};
+pub use self::losses::{excludes, losses};
 
 /// The most Targets or values that a sentence names.
 const MAX_NAMED: usize = 5;
@@ -97,7 +99,7 @@ impl<'a> Recipe<'a> {
         Some(all)
     }
 
-    /// As [`Self::merged`], by their paths.
+    /// Returns the [merged](Self::merged) values by their paths.
     fn values(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
         self.merged(release, facts).map(|it| by_path(&it))
     }
@@ -193,7 +195,7 @@ impl<'a> Step<'a> {
             }
     }
 
-    /// As [`Self::decide`], for a Target that may get one of the `others` before the commit's revision: with its batch, or by an undo.
+    /// Like [`Self::decide`], for a Target that may get one of the `others` before the commit's revision: with its batch, or by an undo.
     fn decide_all(
         &self,
         running: &Recipe<'_>,
@@ -243,6 +245,7 @@ impl<'a> Step<'a> {
         match self.extent {
             _ if !changed.is_disjoint(&unfinished) => State::Foreign(&changed & &unfinished),
             Extent::Nothing => State::Harmless,
+            _ if identity(running.spec) == identity(self.wanted.spec) => State::Harmless,
             Extent::Values if unfinished.is_empty() => State::Early,
             Extent::Values | Extent::More => State::Mixed(changed),
         }

@@ -64,6 +64,7 @@ fn the_running_revision_with_the_new_target_must_give_the_old_or_the_new_state()
         (data, data, &scaled(data), Some("a: x"), "b: x", "Harmless"),
         (data, data, &scaled(data), Some(""), "a: x", "Harmless"),
         (label, label, &reads("labels.b", true), Some("a: x"), "b: x", "Foreign db"),
+        (&bumped(data), data, &bumped(data), Some("a: x"), "a: z", "Harmless"),
         (a, a, b, None, "b: live", "Unprepared db"),
         (a, a, b, None, "a: live", "Unprepared db"),
         (a, a, b, None, "a: live, b: live", "Harmless"),
@@ -177,6 +178,58 @@ fn half_a_commit_must_leave_each_value_old_or_new() {
         let found = halves::detour(&ObjectName::new("n", "web"), pairs, targets[2] == retired)
             .map(|it| format!("{it:?}"));
         let found = found.unwrap_or_default().replace("Values({\"values.", "").replace("\"})", "");
+        assert_eq!(found, expected, "{releases:?} {targets:?}");
+    }
+}
+
+#[test]
+fn a_target_loses_a_value_when_no_new_label_replaces_its_source() {
+    let (a, b, unbound) = (&*selects("a"), &*selects("b"), "-");
+    let layer =
+        |selector: &str, db: &str| format!("{{targetSelector: {{{selector}}}, values: {{db: {db}}}}}");
+    let both = &*format!(
+        "overrides: [{}, {}]",
+        layer("matchLabels: {a: live}", "orders"),
+        layer("matchLabels: {b: live}", "archive")
+    );
+    let unless = |key: &str| {
+        let selector = format!("matchExpressions: [{{key: {key}, operator: NotIn, values: [live]}}]");
+        format!("overrides: [{}]", layer(&selector, "sandbox"))
+    };
+    let reads = |key: &str, optional: bool| {
+        format!("valuesFromTarget: [{{from: userdata.{key}, to: db, optional: {optional}}}]")
+    };
+    let (optional, required) = (&*reads("a", true), &*reads("a", false));
+    // The Release and the Target before and after the edit, and whether a negative selector binds them.
+    for (releases, targets, may_exclude, expected) in [
+        ([a, b], ["a: live", "a: live"], false, "db"),
+        ([a, a], ["a: live", "b: live"], false, "db"),
+        ([a, ""], ["a: live", "a: live"], false, "db"),
+        ([a, "values: {db: orders}"], ["a: live", "a: live"], false, ""),
+        ([a, b], ["a: live, b: live", "a: live, b: live"], false, ""),
+        ([a, &a.replace("orders", "archive")], ["a: live", "a: live"], false, ""),
+        (["", a], ["a: live", "a: live"], false, ""),
+        ([a, a], ["", "a: live"], false, ""),
+        ([both, both], ["a: live", "b: live"], false, ""),
+        ([both, both], ["a: live, b: live", "a: live"], false, "db"),
+        ([&unless("a"), &unless("b")], ["a: live", "a: live"], false, "db"),
+        ([&unless("a"), &unless("a")], ["a: live", "b: live"], false, "db"),
+        ([optional, optional], ["a: x", "a: z"], false, ""),
+        ([optional, optional], ["a: x", "b: x"], false, "db"),
+        ([optional, &reads("b", true)], ["a: x", "a: x"], false, "db"),
+        ([required, required], ["a: x", "b: x"], false, ""),
+        ([a, a], ["", unbound], false, "Removed"),
+        ([a, a], [unbound, ""], false, ""),
+        ([a, a], [unbound, ""], true, "Installed"),
+        ([a, a], [unbound, unbound], true, ""),
+    ] {
+        let specs = releases.map(spec);
+        let recipes = specs.each_ref().map(|it| Recipe::of(it, Variants::default()));
+        let bound = targets.map(|it| (it != unbound).then(|| target(it)));
+        let pairs = [0, 1].map(|at| Some((&recipes[at], facts(bound[at].as_ref()?))));
+        let found =
+            losses::loss(&ObjectName::new("n", "web"), pairs, may_exclude).map(|it| format!("{it:?}"));
+        let found = found.unwrap_or_default().replace("Lost({\"values.", "").replace("\"})", "");
         assert_eq!(found, expected, "{releases:?} {targets:?}");
     }
 }

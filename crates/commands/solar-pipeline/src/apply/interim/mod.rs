@@ -1,27 +1,27 @@
 //! Refuses a run after which Targets would be in [neither their old nor their new state](crate::interim).
 
+mod between;
 mod objects;
 mod stored;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
 use solar_api::names::SOURCE_VARIANTS_ANNOTATION;
+use solar_api::{Release, ReleaseSpec};
 use solar_core::naming::object::ObjectName;
-use solar_core::profile;
 use solar_core::store::cache::Cache;
+use solar_core::{profile, rollout};
 use solar_explain::Snapshot;
 
 use self::objects::Objects;
 use self::stored::Stored;
 use super::Job;
-use super::other_sets::{ByName, OtherSets};
+use super::other_sets::OtherSets;
 use crate::effect::Edit;
-use crate::interim::{self, Findings, Moment, Revisions};
+use crate::interim::{Findings, Revisions};
 
-const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
-                      remove them";
 const EARLIER_FIRST: &str = "If they are two commits already, first run the job of the earlier one";
 
 /// Returns whether an edit changes what Releases read of a Target, or which Targets they are bound to.
@@ -66,7 +66,7 @@ async fn dangers(
 ) -> Result<Vec<String>, String> {
     let edits: Vec<_> = edits.iter().filter(|it| it.key.own_kind().is_some()).collect();
     let changes_targets = edits.iter().any(|it| may_matter(it));
-    let is_shared = match &others {
+    let is_shared = match &mut others {
         Some(others) if changes_targets || edits.iter().any(|it| reads_differently(it)) => {
             others.may_select().await?
         }
@@ -85,7 +85,8 @@ async fn dangers(
     };
     let later = stored.objects.edited(&edits).releases;
     let lingers = releases.keys().any(|it| later.get(it).is_none_or(|it| it.spec.rollout.is_some()));
-    if !lingers && anticipated.is_empty() && !is_shared {
+    let has_generated = others.as_ref().is_some_and(OtherSets::has_generated);
+    if !lingers && anticipated.is_empty() && !is_shared && !has_generated {
         return Ok(Vec::new());
     }
     stored.read_targets(&namespaces).await?;
@@ -99,27 +100,40 @@ async fn dangers(
     if let Some(others) = others.as_mut().filter(|_| is_shared) {
         if before.targets.is_empty() {
             let bound = cache.release_bindings.iter().map(|it| &it.target).collect();
-            return Ok(in_any_order(before, &edits, &others.in_git(bound).await?));
+            return Ok(between::in_any_order(before, &edits, &others.in_git(bound).await?));
         }
         whole = whole.with(&others.selection(selection).await?);
     }
     let states = [before, &before.edited(&edits), &whole.edited(&edits)];
-    let found = before_stages((cache, revisions), states);
-    let sets = others.map(|it| Vec::from_iter(it.awaited)).unwrap_or_default();
-    if !found.is_empty() || sets.is_empty() {
-        return Ok(found);
+    let Some(others) = &mut others else { return Ok(before_stages((cache, revisions), states)) };
+    let mut earlier = before.clone();
+    for (name, release) in before.releases.iter().filter(|_| changes_targets) {
+        if let Some(stable) = before_rollout((name, release), revisions)
+            && others.has_gone_ahead(release).await?
+        {
+            earlier.releases.insert(name.clone(), Arc::new(stable));
+        }
     }
-    let found =
-        states[1].releases.keys().flat_map(|it| detours(it, &profile::scope(cache, &it.namespace), states));
-    let sets = sets.join(" and ");
-    let advice = format!(
-        "Run the job of that set first, and then repeat this one. If that job is refused, too, {IN_TWO}. {EARLIER_FIRST}"
-    );
-    Ok(found
-        .map(|it| {
-            format!("set {sets} has yet to apply its part of the commit, and without that, {it}. {advice}")
-        })
-        .collect())
+    let mut found = before_stages((cache, revisions), [&earlier, states[1], states[2]]);
+    if found.is_empty() {
+        found = between::before_jobs(cache, &others.awaited, states);
+    }
+    if found.is_empty() {
+        found =
+            between::in_doubt(cache, &others.doubts(selection, &before.releases).await?, [before, states[1]]);
+    }
+    Ok(found)
+}
+
+/// Returns a Release with the content of its stable revision, unless all its Targets have the present content.
+fn before_rollout((name, release): (&ObjectName, &Release), revisions: &Revisions) -> Option<Release> {
+    let state = release.status.as_ref()?.rollout.as_ref()?;
+    let is_open = state.revision != state.stable
+        || state.next.is_some()
+        || solar_rollout::current_condition(release).is_none();
+    let stable = revisions.get(&rollout::name(name, &state.stable)).filter(|_| is_open)?;
+    let ReleaseSpec { target_selector, rollout, .. } = release.spec.clone();
+    Some(Release { spec: ReleaseSpec { target_selector, rollout, ..stable.clone() }, ..release.clone() })
 }
 
 /// Returns the dangers for Targets that wait for their stage or for an uninstall.
@@ -133,10 +147,9 @@ fn before_stages(
         let Some(old) = earlier.releases.get(name) else { continue };
         let scope = profile::scope(cache, &name.namespace);
         let before = earlier.bound(name, &scope);
-        let targets = later.bound(name, &scope).into_iter().map(|(name, after)| {
-            let mut names = [name].into_iter().chain(after.target.former_names.iter().rev());
-            (names.find(|it| earlier.targets.contains_key(*it)).and_then(|it| before.get(it).copied()), after)
-        });
+        let targets = later.bound(name, &scope).into_values();
+        let targets =
+            targets.map(|after| (earlier.name_of(&after).and_then(|it| before.get(it).copied()), after));
         findings.examine((cache, revisions), (name, old, release), targets);
     }
     for (name, old) in earlier.releases.iter().filter(|(name, _)| !later.releases.contains_key(*name)) {
@@ -147,26 +160,4 @@ fn before_stages(
         );
     }
     findings.dangers.iter().map(|it| format!("{it}. {EARLIER_FIRST}")).collect()
-}
-
-/// Describes the effects on the Release `name` that only the second of the three `states` has.
-fn detours(name: &ObjectName, scope: &BTreeSet<Arc<str>>, states: [&Objects; 3]) -> Vec<String> {
-    let moments = states
-        .map(|it| Moment { release: it.releases.get(name).map(|it| &**it), bound: it.bound(name, scope) });
-    interim::detours(name, &moments, |it| {
-        states[1].targets.contains_key(it) && !states[2].targets.contains_key(it)
-    })
-}
-
-/// Returns the dangers for an account that may not read the Targets. Their manifests change from `old` to `new`.
-/// The account cannot tell whether their job has run, so a danger must exist in both job orders.
-fn in_any_order(stored: &Objects, edits: &[&Edit<'_>], [old, new]: &[ByName; 2]) -> Vec<String> {
-    let scope = new.keys().map(|(_, name)| name.namespace.clone()).collect();
-    let (before, theirs) = (&stored.with(old), &stored.with(new));
-    let (ours, whole) = (&before.edited(edits), &theirs.edited(edits));
-    let names = ours.releases.keys().filter(|it| !detours(it, &scope, [before, theirs, whole]).is_empty());
-    let found = names.flat_map(|it| detours(it, &scope, [before, ours, whole]));
-    found
-        .map(|it| format!("another job applies the commit's Targets, and without those, {it}. So {IN_TWO}"))
-        .collect()
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
 use solar_api::{self as api, JsonObject};
 use solar_core::naming::object::ObjectName;
@@ -91,11 +92,21 @@ impl Objects {
         self.targets.get(target).map(|it| Facts { target: &it.0, userdata: &it.1 })
     }
 
+    /// Returns the name under which these objects have a Target, which may have been renamed since.
+    pub fn name_of<'a>(&self, Facts { target, .. }: &Facts<'a>) -> Option<&'a ObjectName> {
+        let mut names = [&target.meta.name].into_iter().chain(target.former_names.iter().rev());
+        names.find(|it| self.targets.contains_key(*it))
+    }
+
+    /// Returns the selectors that bind the Release `name`.
+    pub fn selectors(&self, name: &ObjectName) -> impl Iterator<Item = &LabelSelector> {
+        let own = self.releases.get(name).and_then(|it| it.spec.target_selector.as_ref());
+        self.profiles.values().filter(move |it| it.release == *name).map(|it| &it.selector).chain(own)
+    }
+
     /// Returns the Targets that the Release `name` is bound to. Its selectors reach the namespaces in `scope`.
     pub fn bound(&self, name: &ObjectName, scope: &BTreeSet<Arc<str>>) -> BTreeMap<&ObjectName, Facts<'_>> {
-        let own = self.releases.get(name).and_then(|it| it.spec.target_selector.as_ref());
-        let profiles = self.profiles.values().filter(|it| it.release == *name).map(|it| &it.selector);
-        let selectors: Vec<_> = profiles.chain(own).collect();
+        let selectors: Vec<_> = self.selectors(name).collect();
         let named: BTreeSet<_> =
             self.bindings.values().filter(|it| it.release == *name).map(|it| &it.target).collect();
         let all = self.targets.iter().map(|(name, it)| (name, Facts { target: &it.0, userdata: &it.1 }));

@@ -1,18 +1,48 @@
 //! Finds what the commit changes in other sets, and their jobs have yet to apply. The jobs of one commit run in any order, and each
 //! of them may fail.
 
+mod content;
+mod doubts;
 mod releases;
 mod selection;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::rc::Rc;
 
+use solar_core::naming::object::ObjectName;
+
+pub(super) use self::doubts::Doubt;
 pub(super) use self::selection::ByName;
+use self::selection::{Steps, Written};
 use super::Job;
 use super::ledger::Ledger;
 use super::manifest::Manifest;
-use crate::git::Checkout;
+use crate::git::{Checkout, short};
 use crate::record::{Progress, Record, Set};
 use crate::stamp::Stamp;
+
+/// How far another set has come, according to its record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Standing {
+    /// It has last applied this commit, which the checkout has.
+    At(String),
+    /// It comes from another repository.
+    Elsewhere,
+    /// The record does not help, for this reason.
+    Unknown(String),
+}
+
+/// What HEAD has changed since a commit.
+#[derive(Clone)]
+enum Since {
+    /// That commit contains HEAD.
+    Nothing,
+    /// These files, from the top of the checkout.
+    Files(Rc<[String]>),
+    /// The checkout lacks that commit.
+    Unknown,
+}
 
 /// The other sets, as one run sees them from its checkout.
 pub(super) struct OtherSets<'a> {
@@ -22,8 +52,14 @@ pub(super) struct OtherSets<'a> {
     own_commit: Option<&'a str>,
     /// The kind and the name of each object of the run.
     own: BTreeSet<(&'a str, &'a str)>,
-    /// The last commit of each other set, if that is known.
-    commits: BTreeMap<String, Option<String>>,
+    standings: BTreeMap<String, Standing>,
+    /// By commit.
+    changes: BTreeMap<String, Since>,
+    /// By set.
+    steps: BTreeMap<String, Rc<Steps>>,
+    written: Option<Rc<Written>>,
+    /// The Releases whose next state cannot be read from the commit.
+    generated: BTreeSet<ObjectName>,
     /// The sets whose changes were found.
     pub awaited: BTreeSet<String>,
 }
@@ -31,41 +67,67 @@ pub(super) struct OtherSets<'a> {
 impl<'a> OtherSets<'a> {
     /// Returns `None` without a commit.
     pub fn new(job: &'a Job<'a>, record: &'a Record, manifests: &'a [Manifest]) -> Option<Self> {
-        Some(Self {
-            job,
-            checkout: job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?,
-            own_commit: record.last_commit(),
-            own: manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect(),
-            commits: BTreeMap::new(),
-            awaited: BTreeSet::new(),
-        })
+        let checkout = job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?;
+        let own = manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect();
+        let (standings, changes, steps, written, generated, awaited) = Default::default();
+        let own_commit = record.last_commit();
+        Some(Self { job, checkout, own_commit, own, standings, changes, steps, written, generated, awaited })
     }
 
     fn is_other(&self, stamp: &Stamp) -> bool {
         !stamp.is_spared && stamp.set != self.job.set.to_string()
     }
 
-    /// Returns the commit that `set` has applied last, if the account may read its record, and the checkout has that commit.
-    async fn commit_of(&mut self, set: &str) -> Result<Option<String>, String> {
-        if let Some(known) = self.commits.get(set) {
+    /// Returns whether the build of this run depends on `file`, which is a path from the top.
+    fn is_own(&self, file: &str) -> bool {
+        let path = self.checkout.top.join(file);
+        self.job.origin.read.depend_on(&path, path.symlink_metadata().is_err())
+    }
+
+    async fn standing(&mut self, set: &str) -> Result<Standing, String> {
+        if let Some(known) = self.standings.get(set) {
             return Ok(known.clone());
         }
         let (namespace, name) = set.split_once('/').unwrap_or_default();
-        let ledger =
-            Ledger::read(self.job.client, &Set { namespace: namespace.into(), name: name.into() }).await;
-        let last = ledger.ok().and_then(|Ledger { record, .. }| {
-            record
-                .runs
-                .iter()
-                .rfind(|it| it.progress == Progress::Finished && !record.is_by_hand(it))?
-                .commit
-                .clone()
-        });
-        let commit = match last {
-            Some(commit) => self.checkout.resolve(&commit).await?,
-            None => None,
+        let other = Set { namespace: namespace.into(), name: name.into() };
+        let standing = match Ledger::peek(self.job.client, &other).await? {
+            Ok(record) => self.standing_in(&record).await?,
+            Err(why) => Standing::Unknown(why),
         };
-        self.commits.insert(set.to_owned(), commit.clone());
-        Ok(commit)
+        self.standings.insert(set.to_owned(), standing.clone());
+        Ok(standing)
+    }
+
+    async fn standing_in(&self, record: &Record) -> Result<Standing, String> {
+        let last = record.runs.iter().rfind(|it| it.progress == Progress::Finished && !record.is_by_hand(it));
+        let Some(commit) = last.and_then(|it| it.commit.as_deref()) else {
+            return Ok(Standing::Unknown("its record names no commit".to_owned()));
+        };
+        let repository = record.guard.as_ref().and_then(|it| it.repository.as_ref());
+        Ok(match self.checkout.resolve(commit).await? {
+            Some(commit) => Standing::At(commit),
+            None if repository.is_some_and(|it| Some(it) != self.job.origin.repository.as_ref()) => {
+                Standing::Elsewhere
+            }
+            None => Standing::Unknown(format!("this checkout lacks its last commit, {}", short(commit))),
+        })
+    }
+
+    async fn since(&mut self, commit: &str) -> Result<Since, String> {
+        if let Some(known) = self.changes.get(commit) {
+            return Ok(known.clone());
+        }
+        let since = match self.checkout.contains(commit, "HEAD").await? {
+            Some(true) => Since::Nothing,
+            Some(false) => Since::Files(self.checkout.changed(commit, "HEAD").await?.into()),
+            None => Since::Unknown,
+        };
+        self.changes.insert(commit.to_owned(), since.clone());
+        Ok(since)
+    }
+
+    /// Returns whether a kustomization may change the objects in `file`, which is a path from the top.
+    fn is_kustomized(&self, file: &Path) -> bool {
+        file.ancestors().skip(1).any(|it| solar_build::has_kustomization(&self.checkout.top.join(it)))
     }
 }

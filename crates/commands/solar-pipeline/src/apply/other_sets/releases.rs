@@ -15,26 +15,26 @@ use solar_build::Outline;
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout::source::DIRTY;
 
-use super::OtherSets;
+use super::{OtherSets, Since, Standing};
 use crate::git::{self, Checkout, Tree};
 use crate::stamp::{self, Stamp};
 
 /// The fields that decide which Targets get which values.
-const FIELDS: [&str; 4] = ["targetSelector", "values", "overrides", "valuesFromTarget"];
+pub(super) const FIELDS: [&str; 4] = ["targetSelector", "values", "overrides", "valuesFromTarget"];
 
 /// A document of the kind Release, and its file.
-type Written = (PathBuf, Value);
+pub(super) type Document = (PathBuf, Value);
 
 /// Returns the `namesakes` that belong to `stored`. Several results are a manifest and its patches.
-fn own<'a>(stored: &Release, namesakes: &'a [Written], default_namespace: &str) -> Vec<&'a Written> {
+fn own<'a>(stored: &Release, namesakes: &'a [Document], default_namespace: &str) -> Vec<&'a Document> {
     let file = stored.annotations().get(SOURCE_FILE_ANNOTATION);
-    let is_in = |it: &Written, default: &str| {
+    let is_in = |it: &Document, default: &str| {
         stored.metadata.namespace.as_deref()
             == Some(it.1["metadata"]["namespace"].as_str().unwrap_or(default))
     };
     let namespace = stored.namespace().unwrap_or_default();
     let mut found: Vec<_> = namesakes.iter().filter(|it| is_in(it, &namespace)).collect();
-    let is_recorded = |it: &Written| file.is_some_and(|file| it.0.ends_with(file));
+    let is_recorded = |it: &Document| file.is_some_and(|file| it.0.ends_with(file));
     if found.iter().any(|it| is_recorded(it)) {
         found.retain(|it| is_recorded(it) || !is_whole(&it.1["spec"]));
     } else if found.len() > 1 {
@@ -63,12 +63,17 @@ fn with_fields(stored: &Release, stamp: &Stamp, spec: &Value, is_all: bool) -> O
     Some(later.with_defaults().into_owned())
 }
 
-fn releases_in(text: &str) -> impl Iterator<Item = Value> + use<> {
+pub(super) fn releases_in(text: &str) -> impl Iterator<Item = Value> + use<> {
     solar_input::objects(text).into_iter().flatten().filter(|it| it["kind"] == "Release")
 }
 
+/// Returns the commit that has last changed `release`.
+pub(super) fn source_commit(release: &Release) -> Option<&str> {
+    Some(release.annotations().get(SOURCE_COMMIT_ANNOTATION)?.trim_end_matches(DIRTY))
+}
+
 /// Returns the documents of the Releases with these `names`.
-async fn documents(checkout: &Checkout, names: &[&str]) -> Result<BTreeMap<String, Vec<Written>>, String> {
+async fn documents(checkout: &Checkout, names: &[&str]) -> Result<BTreeMap<String, Vec<Document>>, String> {
     let (mut found, files) = (BTreeMap::<_, Vec<_>>::new(), checkout.files_with(names, Tree::Commit).await?);
     for file in files.intersection(&checkout.files_with(&[GROUP], Tree::Commit).await?) {
         let text = checkout.text(file).await?.unwrap_or_default();
@@ -83,12 +88,12 @@ async fn documents(checkout: &Checkout, names: &[&str]) -> Result<BTreeMap<Strin
 /// Returns the next state of `stored` and its source files, or `None` if the document changes nothing.
 fn later(
     (stored, stamp): (&Release, &Stamp),
-    ((file, document), outline): (&Written, Option<Outline>),
+    ((file, document), outline): (&Document, Option<Outline>),
     is_alone: bool,
 ) -> Option<(Release, Vec<PathBuf>)> {
     let is_all = is_alone && outline.as_ref().is_some_and(|it| is_whole(&it.spec));
     // A sparse checkout may lack the files for an outline.
-    let Outline { spec, variants, files } = outline.unwrap_or_else(|| {
+    let Outline { spec, variants, files, .. } = outline.unwrap_or_else(|| {
         let mut spec = document["spec"].clone();
         if spec["valuesFiles"].is_array() {
             spec["values"] = Value::Null;
@@ -103,7 +108,7 @@ fn later(
 
 impl OtherSets<'_> {
     /// Returns the stamp of a Release that another set applies from this repository.
-    fn stamp(&self, release: &Release) -> Option<Stamp> {
+    pub(super) fn stamp(&self, release: &Release) -> Option<Stamp> {
         let annotations = release.annotations();
         let repository = annotations.get(SOURCE_REPOSITORY_ANNOTATION).and_then(|it| git::repository(it));
         let stamp = serde_json::from_str(annotations.get(APPLIED_ANNOTATION)?).ok()?;
@@ -111,13 +116,13 @@ impl OtherSets<'_> {
     }
 
     /// Returns the last commit of the `set` of `stored`, unless that has nothing of HEAD left to apply.
-    async fn base(&mut self, stored: &Release, set: &str) -> Result<Option<String>, String> {
-        let own = stored
-            .annotations()
-            .get(SOURCE_COMMIT_ANNOTATION)
-            .map(|it| it.trim_end_matches(DIRTY).to_owned());
-        let Some(base) = self.commit_of(set).await?.or(own) else { return Ok(None) };
-        Ok((self.checkout.contains(&base, "HEAD").await? != Some(true)).then_some(base))
+    pub(super) async fn base(&mut self, stored: &Release, set: &str) -> Result<Option<String>, String> {
+        let base = match (self.standing(set).await?, source_commit(stored)) {
+            (Standing::At(commit), _) => commit,
+            (_, Some(commit)) => commit.to_owned(),
+            (_, None) => return Ok(None),
+        };
+        Ok((!matches!(self.since(&base).await?, Since::Nothing)).then_some(base))
     }
 
     /// Returns whether the commits that its `set` has yet to apply have removed a manifest of `stored`.
@@ -167,6 +172,8 @@ impl OtherSets<'_> {
             if namesakes.is_empty() && self.is_deleted(&stored[*name], &stamp.set).await? {
                 changed.insert((*name).clone(), None);
                 self.awaited.insert(stamp.set.clone());
+            } else if own.is_empty() || own.iter().any(|it| self.is_kustomized(&it.0)) {
+                self.generated.insert((*name).clone());
             }
             all.extend(own.iter().map(|it| (*name, stamp, *it, own.len() == 1)));
         }
@@ -174,14 +181,29 @@ impl OtherSets<'_> {
         let outlines = solar_build::outlines(&self.checkout.top, &wanted)?;
         for ((name, stamp, written, is_alone), outline) in all.into_iter().zip(outlines) {
             let stored = changed.get(name).and_then(Option::as_ref).unwrap_or(&stored[name]);
-            if let Some(later) = later((stored, stamp), (written, outline), is_alone)
-                && self.is_pending((stored, &stamp.set), &later).await?
-            {
-                changed.insert(name.clone(), Some(Arc::new(later.0)));
+            let mut next = match stored.spec.rollout {
+                Some(_) => self.with_content((stored, &stamp.set), written, outline.as_ref()).await?,
+                None => None,
+            };
+            let start = next.as_ref().unwrap_or(stored);
+            if let Some(later) = later((start, stamp), (written, outline), is_alone) {
+                if self.is_pending((start, &stamp.set), &later).await? {
+                    next = Some(later.0);
+                } else {
+                    self.generated.insert(name.clone());
+                }
+            }
+            if let Some(next) = next {
+                changed.insert(name.clone(), Some(Arc::new(next)));
                 self.awaited.insert(stamp.set.clone());
             }
         }
         Ok(changed)
+    }
+
+    /// Returns whether [`Self::releases`] could not read the next state of some Release.
+    pub fn has_generated(&self) -> bool {
+        !self.generated.is_empty()
     }
 }
 
@@ -205,7 +227,7 @@ mod tests {
                 let chart = (file != "patch").then(|| json!({ "url": "file://web" }));
                 (file.into(), json!({ "metadata": { "namespace": namespace }, "spec": { "chart": chart } }))
             };
-            let all: Vec<Written> = files.split(' ').map(written).collect();
+            let all: Vec<Document> = files.split(' ').map(written).collect();
             let mut stored = Release::new("web", solar_api::ReleaseSpec::default());
             stored.metadata.namespace = Some(namespace.to_owned());
             stored.annotations_mut().extend(recorded.map(|it| (SOURCE_FILE_ANNOTATION.into(), it.into())));

@@ -3,29 +3,40 @@
 //! These objects may have more labels than their manifests. So only the difference between two commits counts.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use serde_json::Value;
 use solar_api::GROUP;
 use solar_core::naming::object::ObjectName;
 
-use super::OtherSets;
+use super::{OtherSets, Standing};
+use crate::apply::spare;
 use crate::git::Tree;
 use crate::stamp::Stamp;
 
 const KINDS: [&str; 3] = ["Target", "Profile", "ReleaseBinding"];
 
 /// A kind, a name, and the namespace if the manifest has one.
-type Id = (&'static str, String, Option<String>);
+pub(super) type Id = (&'static str, String, Option<String>);
 
 /// The old and the new version of each changed manifest. A missing manifest is null.
-type Steps = BTreeMap<Id, Vec<(Value, Value)>>;
+pub(super) type Steps = BTreeMap<Id, Vec<(Value, Value)>>;
 
 /// Objects by their kind and name.
 pub(in crate::apply) type ByName = BTreeMap<(&'static str, ObjectName), Value>;
 
+/// The objects of these [`KINDS`] that the commit has, and the run lacks.
+#[derive(Default)]
+pub(super) struct Written {
+    /// The kinds that have a manifest or a template.
+    pub kinds: BTreeSet<&'static str>,
+    /// The manifests and their files, by kind and name.
+    pub manifests: BTreeMap<(&'static str, String), Vec<(PathBuf, Value)>>,
+}
+
 /// Takes the step from `old` to `new` in each field of `stored` that still has its old value.
-fn follow(stored: &mut Value, old: &Value, new: &Value) {
+pub(super) fn follow(stored: &mut Value, old: &Value, new: &Value) {
     if stored == old {
         stored.clone_from(new);
     } else if let Some(fields) = stored.as_object_mut().filter(|_| old != new) {
@@ -43,7 +54,11 @@ fn follow(stored: &mut Value, old: &Value, new: &Value) {
 }
 
 fn manifests(text: Option<String>) -> impl Iterator<Item = (Id, Value)> {
-    solar_input::objects(&text.unwrap_or_default()).into_iter().flatten().filter_map(|it| {
+    identified(solar_input::objects(&text.unwrap_or_default()).unwrap_or_default())
+}
+
+fn identified(objects: Vec<Value>) -> impl Iterator<Item = (Id, Value)> {
+    objects.into_iter().filter_map(|it| {
         let is_own = it["apiVersion"].as_str()?.starts_with(GROUP);
         let kind = KINDS.into_iter().find(|kind| is_own && it["kind"] == *kind)?;
         let text = |field: &str| it["metadata"][field].as_str().map(str::to_owned);
@@ -51,7 +66,7 @@ fn manifests(text: Option<String>) -> impl Iterator<Item = (Id, Value)> {
     })
 }
 
-fn steps_of<'a>(
+pub(super) fn steps_of<'a>(
     steps: &'a Steps,
     kind: &'static str,
     name: &ObjectName,
@@ -73,19 +88,56 @@ impl OtherSets<'_> {
         Ok(all.filter(|((kind, name, _), _)| !self.own.contains(&(*kind, &**name))).collect())
     }
 
-    /// Returns whether the commit may have an object of these [`KINDS`] that the run lacks. It only searches the disk, because a partial
-    /// clone would download all other files.
-    pub async fn may_select(&self) -> Result<bool, String> {
-        if self.checkout.is_sparse().await? {
-            return Ok(true);
+    /// Searches the disk if that has all files, because a partial clone would download those of the commit.
+    pub(super) async fn written(&mut self) -> Result<Rc<Written>, String> {
+        if let Some(known) = &self.written {
+            return Ok(known.clone());
         }
-        let files = self.checkout.files_with(&KINDS, Tree::Disk).await?;
-        for file in files.intersection(&self.checkout.files_with(&[GROUP], Tree::Disk).await?) {
-            if !self.foreign(file).await?.is_empty() {
-                return Ok(true);
+        let (checkout, mut written) = (self.checkout, Written::default());
+        let tree = if checkout.is_sparse().await? { Tree::Commit } else { Tree::Disk };
+        let files = checkout.files_with(&KINDS, tree).await?;
+        for file in files.intersection(&checkout.files_with(&[GROUP], tree).await?) {
+            let is_prose = file.extension().is_some_and(|it| it == "md");
+            if is_prose || self.job.origin.read.files.contains(&checkout.top.join(file)) {
+                continue;
+            }
+            let text = checkout.text(file).await?.unwrap_or_default();
+            let Ok(objects) = solar_input::objects(&text) else {
+                written.kinds.extend(
+                    KINDS.into_iter().filter(|it| spare::has_field(&spare::words(&text), ["kind", it])),
+                );
+                continue;
+            };
+            // An object with a UID is an export, as for `plan --targets`.
+            for ((kind, name, _), object) in
+                identified(objects).filter(|(_, it)| it["metadata"]["uid"].is_null())
+            {
+                if !self.own.contains(&(kind, &*name)) {
+                    written.kinds.insert(kind);
+                    written.manifests.entry((kind, name)).or_default().push((file.clone(), object));
+                }
             }
         }
-        Ok(false)
+        Ok(self.written.insert(Rc::new(written)).clone())
+    }
+
+    /// Returns whether the commit may have an object of these [`KINDS`] that the run lacks.
+    pub async fn may_select(&mut self) -> Result<bool, String> {
+        Ok(self.checkout.is_sparse().await? || !self.written().await?.kinds.is_empty())
+    }
+
+    /// Returns the steps that `set` has yet to take. Without its record, they begin at the last commit of the run's own set.
+    pub(super) async fn steps_for(&mut self, set: &str) -> Result<Rc<Steps>, String> {
+        if let Some(known) = self.steps.get(set) {
+            return Ok(known.clone());
+        }
+        let steps = Rc::new(match self.standing(set).await? {
+            Standing::At(commit) => self.steps(Some(&commit)).await?,
+            Standing::Elsewhere => Steps::new(),
+            Standing::Unknown(_) => self.steps(self.own_commit).await?,
+        });
+        self.steps.insert(set.to_owned(), steps.clone());
+        Ok(steps)
     }
 
     /// Compares HEAD with the commit `base`. Finds nothing if the checkout lacks that.
@@ -122,17 +174,13 @@ impl OtherSets<'_> {
     }
 
     /// Returns the next state of each `stored` object that another set has yet to change. A deleted object is null.
-    /// New Profiles and bindings are included. If a set's record is unreadable, the last commit of the run's own set is the base.
+    /// New Profiles and bindings are included.
     pub async fn selection(&mut self, stored: &ByName) -> Result<ByName, String> {
-        let (mut next, mut by_set) = (ByName::new(), BTreeMap::new());
+        let mut next = ByName::new();
         for (key @ (kind, name), before) in stored {
             let Some(Stamp { set, .. }) = Stamp::of(before).filter(|it| self.is_other(it)) else { continue };
-            if !by_set.contains_key(&set) {
-                let base = self.commit_of(&set).await?;
-                by_set.insert(set.clone(), self.steps(base.as_deref().or(self.own_commit)).await?);
-            }
-            let mut after = before.clone();
-            for (old, new) in steps_of(&by_set[&set], kind, name).filter(|(old, _)| !old.is_null()) {
+            let (steps, mut after) = (self.steps_for(&set).await?, before.clone());
+            for (old, new) in steps_of(&steps, kind, name).filter(|(old, _)| !old.is_null()) {
                 if new.is_null() {
                     after = Value::Null;
                     break;
@@ -144,7 +192,7 @@ impl OtherSets<'_> {
                 self.awaited.insert(set);
             }
         }
-        for (set, steps) in &by_set {
+        for (set, steps) in &self.steps {
             let home = set.split('/').next().unwrap_or_default();
             for ((kind, name, namespace), steps) in steps.iter().filter(|(id, _)| id.0 != "Target") {
                 let key = (*kind, ObjectName::new(namespace.as_deref().unwrap_or(home), &**name));

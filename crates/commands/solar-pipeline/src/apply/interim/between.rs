@@ -1,0 +1,110 @@
+//! Refuses a run whose half of a commit is only right together with the half of another set.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use solar_core::naming::object::ObjectName;
+use solar_core::profile;
+use solar_core::store::cache::Cache;
+
+use super::EARLIER_FIRST;
+use super::objects::Objects;
+use crate::apply::other_sets::{ByName, Doubt};
+use crate::effect::Edit;
+use crate::interim::{self, Moment};
+
+const OTHER_FIRST: &str = "Run the job of that set first, and then repeat this one";
+const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
+                      remove them";
+
+/// Describes the effects on the Release `name` that only the second of the three `states` has.
+fn detours(name: &ObjectName, scope: &BTreeSet<Arc<str>>, states: [&Objects; 3]) -> Vec<String> {
+    let moments = states
+        .map(|it| Moment { release: it.releases.get(name).map(|it| &**it), bound: it.bound(name, scope) });
+    interim::detours(name, &moments, |it| {
+        states[1].targets.contains_key(it) && !states[2].targets.contains_key(it)
+    })
+}
+
+/// Returns the dangers until the jobs of the `sets` have run. The three states are before the run, after it, and after all jobs.
+pub(super) fn before_jobs(cache: &Cache, sets: &BTreeSet<String>, states: [&Objects; 3]) -> Vec<String> {
+    let names = states[1].releases.keys().filter(|_| !sets.is_empty());
+    let found = names.flat_map(|it| detours(it, &profile::scope(cache, &it.namespace), states));
+    let sets = sets.iter().map(String::as_str).collect::<Vec<_>>().join(" and ");
+    found
+        .map(|it| {
+            format!(
+                "set {sets} has yet to apply its part of the commit, and without that, {it}. {OTHER_FIRST}. If that job is refused, \
+                 too, {IN_TWO}. {EARLIER_FIRST}"
+            )
+        })
+        .collect()
+}
+
+/// Returns the dangers for an account that may not read the Targets. Their manifests change from `old` to `new`.
+/// The account cannot tell whether their job has run, so a danger must exist in both job orders.
+pub(super) fn in_any_order(stored: &Objects, edits: &[&Edit<'_>], [old, new]: &[ByName; 2]) -> Vec<String> {
+    let scope = new.keys().map(|(_, name)| name.namespace.clone()).collect();
+    let (before, theirs) = (&stored.with(old), &stored.with(new));
+    let (ours, whole) = (&before.edited(edits), &theirs.edited(edits));
+    let names = ours.releases.keys().filter(|it| !detours(it, &scope, [before, theirs, whole]).is_empty());
+    let found = names.flat_map(|it| detours(it, &scope, [before, ours, whole]));
+    found
+        .map(|it| format!("another job applies the commit's Targets, and without those, {it}. So {IN_TWO}"))
+        .collect()
+}
+
+/// Describes what the step between two `states` takes from Targets, where one of the `doubtful` objects could make up for that.
+fn losses(
+    cache: &Cache,
+    doubtful: &BTreeSet<(&'static str, ObjectName)>,
+    states @ [before, after]: [&Objects; 2],
+) -> Vec<String> {
+    let is_doubtful = |kind, name: &ObjectName| doubtful.contains(&(kind, name.clone()));
+    let mut found = Vec::new();
+    for (name, new) in &after.releases {
+        let Some(old) = before.releases.get(name) else { continue };
+        let bindings = before
+            .bindings
+            .iter()
+            .filter(|(own, it)| it.release == *name && is_doubtful("ReleaseBinding", own));
+        let named: BTreeSet<_> = bindings.map(|(_, it)| &it.target).collect();
+        let is_for_all = is_doubtful("Release", name)
+            || before.profiles.iter().any(|(own, it)| it.release == *name && is_doubtful("Profile", own));
+        let scope = profile::scope(cache, &name.namespace);
+        let [earlier, later] = states.map(|it| it.bound(name, &scope));
+        let targets = after.targets.keys().filter_map(|target| {
+            let former = before.name_of(&after.facts(target)?)?;
+            (is_for_all || named.contains(former) || is_doubtful("Target", former))
+                .then(|| (target, [earlier.get(former).copied(), later.get(target).copied()]))
+        });
+        found.extend(interim::losses(
+            name,
+            [old, new],
+            after.selectors(name).any(interim::excludes),
+            targets,
+        ));
+    }
+    found
+}
+
+/// Returns the dangers while the changes of other sets are unknown. The two states are before and after the run.
+pub(super) fn in_doubt(
+    cache: &Cache,
+    doubts: &BTreeMap<String, Doubt>,
+    states: [&Objects; 2],
+) -> Vec<String> {
+    let mut found = Vec::new();
+    for (set, Doubt { objects, cause }) in doubts {
+        let unseen =
+            cause.as_ref().map(|it| format!(". If it has run, this job cannot see that, because {it}"));
+        found.extend(losses(cache, objects, states).into_iter().map(|it| {
+            format!(
+                "{it}. That may be half of a change, because the commit does not show in plain manifests what set {set} has yet to \
+                 apply. {OTHER_FIRST}{}. If that job is refused, too, {IN_TWO}",
+                unseen.as_deref().unwrap_or_default()
+            )
+        }));
+    }
+    found
+}
