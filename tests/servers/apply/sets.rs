@@ -132,7 +132,7 @@ fn new_userdata_waits_for_the_rollout_of_the_version_in_its_commit() {
     clusters(&team).is_refused(&[MIXED]);
     team.apply("").gives(0, &["1 changed"]);
     reaches("AwaitingApproval");
-    clusters(&team).is_refused(&[MIXED]);
+    clusters(&team).is_refused(&[MIXED, "repeat this job when that rollout is complete"]);
     team.repository.write("README.md", "The fleet\n");
     team.repository.commit("Change neither set");
     clusters(&team).is_refused(&[MIXED]);

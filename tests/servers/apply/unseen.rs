@@ -23,7 +23,7 @@ fn a_selector_waits_for_the_label_that_a_kustomization_adds() {
     for (case, cause, spec) in [
         (
             "unseen-override",
-            "another values.db",
+            "a different values.db",
             (|key| format!("targetSelector: {{}}, {}", overrides(key))) as fn(&str) -> String,
         ),
         ("unseen-selector", "would be removed from", selector),
@@ -115,7 +115,8 @@ fn a_release_leaves_a_target_when_the_other_set_has_nothing_left_to_apply() {
     clusters(&team).gives(0, &[]);
 
     team.release("api", &selector("zone"));
-    team.repository.commit("Only change this set");
+    team.repository.write("README.md", "The fleet\n");
+    team.repository.commit("Change no file of the other set");
     job(&team, "fleet").gives(0, &["1 changed"]);
 
     label(&team, "env: live, size: small");
@@ -124,6 +125,54 @@ fn a_release_leaves_a_target_when_the_other_set_has_nothing_left_to_apply() {
     job(&team, "fleet").is_refused(&[HALF]);
     clusters(&team).gives(0, &["1 changed"]);
     job(&team, "fleet").gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_new_override_waits_for_the_label_that_it_selects() {
+    let Some(team) = Team::new("unseen-new") else { return };
+    label(&team, "env: live");
+    team.release("web", "targetSelector: {}, values: {db: orders}");
+    team.merge().gives(0, &[]);
+    clusters(&team).gives(0, &[]);
+
+    label(&team, "env: live, tier: live");
+    for name in ["api", "web"] {
+        team.release(name, &format!("targetSelector: {{}}, values: {{db: test}}, {}", overrides("tier")));
+    }
+    team.merge()
+        .is_refused(&["a different values.db", "no Target has the labels of its override for values.db"]);
+    clusters(&team).gives(0, &["1 changed"]);
+    team.apply("").gives(0, &["1 created, 1 changed"]);
+}
+
+#[test]
+fn a_file_of_both_sets_counts_for_the_other_one() {
+    rename("unseen-shared", "would be removed from", |team, key| {
+        team.release("web", "");
+        let patch =
+            format!("{{op: add, path: /spec/targetSelector, value: {{matchLabels: {{{key}: live}}}}}}");
+        team.repository.write(
+            "shared/kustomization.yaml",
+            format!("{{kind: Component, patches: [{{target: {{kind: Release}}, patch: '- {patch}'}}]}}"),
+        );
+        for (set, file) in [("fleet", "web"), ("clusters", "prod")] {
+            let text = format!("{{resources: [{file}.yaml], components: [../shared]}}");
+            team.repository.write(&format!("{set}/kustomization.yaml"), text);
+        }
+    });
+}
+
+#[test]
+fn an_account_that_cannot_read_the_targets_refuses_a_rename_in_a_kustomization() {
+    let Some(team) = Team::new("unseen-blind") else { return };
+    let commit = |labels: &str, key: &str| {
+        label(&team, labels);
+        team.release("web", &selector(key));
+        team.merge()
+    };
+    commit("env: live", "env").gives(0, &["1 created"]);
+    commit("tier: live", "tier").is_refused(&["renames a label", "clusters/kustomization.yaml"]);
+    commit("env: live, tier: live", "tier").gives(0, &["1 changed"]);
 }
 
 #[test]

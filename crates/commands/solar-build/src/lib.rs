@@ -54,7 +54,7 @@ use self::folder::Recipe;
 use self::git::WorkTree;
 pub use self::helm::{Access, PlainHttp};
 pub use self::kustomize::{has_kustomization, without_quotes};
-pub use self::outline::{Outline, outlines};
+pub use self::outline::{Outline, kustomize_inputs, outlines};
 use self::parallel::lock;
 use self::programs::Programs;
 pub use self::reads::Reads;

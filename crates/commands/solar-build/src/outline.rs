@@ -36,18 +36,27 @@ impl Outline {
     }
 }
 
-/// Reads the `releases`, whose paths are relative to the `top` of a checkout. An invalid Release gives `None`.
-pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<Outline>>, String> {
-    let read_all = || {
+fn with_context<T: Send>(top: &Path, work: impl FnOnce(&Context<'_>) -> T + Send) -> Result<T, String> {
+    let run = || {
         let root = Root::new(top.to_owned(), BTreeSet::new(), BTreeSet::new());
         let programs = Programs::new(Duration::ZERO, CancellationToken::new())?;
-        let context = Context::new(root, &programs, Access::default());
-        let mut finder = Finder::new(&context.root, Some(top));
-        Ok(releases.iter().map(|(file, release)| read(&context, &mut finder, file, release)).collect())
+        Ok(work(&Context::new(root, &programs, Access::default())))
     };
     // The runtime of `Programs` must not end in an async task.
-    std::thread::scope(|scope| scope.spawn(read_all).join())
-        .unwrap_or_else(|it| std::panic::resume_unwind(it))
+    std::thread::scope(|scope| scope.spawn(run).join()).unwrap_or_else(|it| std::panic::resume_unwind(it))
+}
+
+/// Reads the `releases`, whose paths are relative to the `top` of a checkout. An invalid Release gives `None`.
+pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<Outline>>, String> {
+    with_context(top, |context| {
+        let mut finder = Finder::new(&context.root, Some(top));
+        releases.iter().map(|(file, release)| read(context, &mut finder, file, release)).collect()
+    })
+}
+
+/// Returns the files that the kustomizations in the `folders` read. All paths are relative to the `top` of a checkout.
+pub fn kustomize_inputs(top: &Path, folders: &BTreeSet<&Path>) -> Result<BTreeSet<PathBuf>, String> {
+    with_context(top, |context| folders.iter().flat_map(|it| inputs(context, &top.join(it))).collect())
 }
 
 fn read(context: &Context<'_>, finder: &mut Finder<'_>, file: &Path, release: &Value) -> Option<Outline> {
@@ -66,14 +75,14 @@ fn read(context: &Context<'_>, finder: &mut Finder<'_>, file: &Path, release: &V
 
 fn chart_paths(context: &Context<'_>, Recipe { folder, objects, .. }: &Recipe) -> BTreeSet<PathBuf> {
     let variants = objects.iter().flat_map(|it| &it.variants).flat_map(BTreeMap::values);
-    let inputs = |folder: &PathBuf| {
-        if !kustomize::has_kustomization(folder) {
-            return vec![folder.clone()];
-        }
-        // A kustomization only takes the files that it lists.
-        let paths = kustomize::Inputs::of(context, folder).paths.into_iter();
-        paths.map(|it| kustomize::file_in(&it).map_or_else(|| it.clone(), |name| it.join(name))).collect()
-    };
-    let all = variants.chain([folder]).flat_map(inputs);
-    all.filter_map(|it| Some(it.strip_prefix(context.root.path()).ok()?.to_owned())).collect()
+    variants.chain([folder]).flat_map(|it| inputs(context, it)).collect()
+}
+
+/// Returns the files that the kustomization in `folder` reads, or else that folder. The results are relative to the root.
+fn inputs(context: &Context<'_>, folder: &Path) -> Vec<PathBuf> {
+    let mut paths = kustomize::Inputs::of(context, folder).paths;
+    paths.insert(folder.to_owned());
+    let files =
+        paths.into_iter().map(|it| kustomize::file_in(&it).map_or_else(|| it.clone(), |name| it.join(name)));
+    files.filter_map(|it| Some(it.strip_prefix(context.root.path()).ok()?.to_owned())).collect()
 }

@@ -60,7 +60,9 @@ impl<'a> Ledger<'a> {
         let Self { endpoint, key, .. } = Self::empty(client, set);
         match endpoint.get().await {
             Ok(stored) => Ok(parse(set, stored.as_ref())),
-            Err(Problem::Forbidden(_)) => Ok(Err(format!("this account may not get {key}"))),
+            Err(Problem::Forbidden(_)) => {
+                Ok(Err(format!("this account may not get {key}: add that right to its Role")))
+            }
             Err(problem) => {
                 Err(format!("cannot tell what set {set} has yet to apply: cannot read {key}: {problem}"))
             }

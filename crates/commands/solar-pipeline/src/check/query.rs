@@ -117,9 +117,11 @@ fn operands<'a, 'b>(tokens: &'b [Token<'a>]) -> impl Iterator<Item = &'b [Token<
     })
 }
 
-/// Returns the function whose [amount](AMOUNTS) the samples of `text` are, if there is one.
+/// Returns the name of a function in [`AMOUNTS`] whose result `text` returns.
 fn amount(text: &str, depth: usize) -> Option<&str> {
-    operands(&tokens(text)).find_map(|values| match values {
+    let tokens = tokens(text);
+    let measurements = operands(&tokens).filter(|it| !it.iter().any(|it| it.is(&COMPARISONS)));
+    measurements.flat_map(|it| it.split(|it| it.is(&["+"]))).find_map(|values| match values {
         [Token::Word(name), ..] if argument(values, |it| it.is(&AMOUNTS)).is_some() => Some(*name),
         _ if depth == MAX_DEPTH => None,
         [Token::Group(inner)] => amount(inner, depth + 1),
@@ -153,10 +155,8 @@ pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
     let found = |sees_through| outermost(query, sees_through, 0);
     let has_bool = |sees_through| found(sees_through).iter().filter(|(_, has_bool)| *has_bool).count();
     if has_bool(|_| true) > has_bool(|it| !it.is(&["count", "group"])) {
-        return Err(
-            "--query counts a comparison with `bool`, and so also the samples that fail: use `min` or `sum`"
-                .to_owned(),
-        );
+        return Err("--query counts a comparison with `bool`, and so also the samples that fail: use `min`"
+            .to_owned());
     }
     if has_bounds {
         // A count of what a comparison keeps is a measurement, and so is a summary of comparisons with `bool`.
@@ -236,6 +236,8 @@ mod tests {
             ("clamp_max(sum(ready), 1)", counts),
             ("increase(restarts[10m])", counts),
             ("histogram_quantile(0.9, sum(rate(seconds[5m])) by (le))", counts),
+            ("sum(a) + count(b)", counts),
+            ("sum(a) + count(b) < bool 1", compares),
             ("sum(ready) / count(ready)", measures),
             ("sum(ready) == bool count(ready)", compares),
             ("min(ready) and on () sum(requests)", measures),

@@ -118,6 +118,13 @@ impl Checkout {
         Ok(setting.as_deref() == Some("true"))
     }
 
+    /// Returns the files of HEAD in `path`. Both are paths from the top.
+    pub(crate) async fn files_in(&self, path: &str) -> Result<Vec<String>, String> {
+        let list = ["--literal-pathspecs", "ls-tree", "-r", "-z", "--name-only", "HEAD", "--", path];
+        let listed = self.ask(async |git| git.ask(&list).await).await?.unwrap_or_default();
+        Ok(listed.split_terminator('\0').map(str::to_owned).collect())
+    }
+
     /// Returns the files that differ between two commits, from the top.
     pub(crate) async fn changed(&self, earlier: &str, later: &str) -> Result<Vec<String>, String> {
         let diff = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", earlier, later, "--"];

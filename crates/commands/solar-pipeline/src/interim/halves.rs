@@ -25,6 +25,8 @@ pub(super) enum Detour {
     Values(BTreeSet<String>),
     /// It loses these values of its own.
     Lost(BTreeSet<String>),
+    /// It is installed without the overrides for these values.
+    Lacking(BTreeSet<String>),
 }
 
 impl Recipe<'_> {
@@ -118,7 +120,11 @@ pub(super) fn describe<'a>(
             Detour::Removed => format!("be removed from {targets}"),
             Detour::Installed => format!("be installed on {targets}"),
             Detour::Values(paths) => format!("give {targets} neither the old nor the new {}", named(paths)),
-            Detour::Lost(paths) => format!("give {targets} another {}", named(paths)),
+            Detour::Lost(paths) => format!("give {targets} a different {}", named(paths)),
+            Detour::Lacking(paths) => format!(
+                "be installed on {targets}, while no Target has the labels of its override for {}",
+                named(paths)
+            ),
         };
         format!("Release {name} would {result}")
     };

@@ -23,7 +23,7 @@ use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Settings, flatten};
 
 pub use self::halves::{Moment, detours};
-pub use self::losses::{excludes, losses};
+pub use self::losses::{Unmet, losses};
 
 /// The most Targets or values that a sentence names.
 const MAX_NAMED: usize = 5;

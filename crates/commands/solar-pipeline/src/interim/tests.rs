@@ -200,36 +200,47 @@ fn a_target_loses_a_value_when_no_new_label_replaces_its_source() {
         format!("valuesFromTarget: [{{from: userdata.{key}, to: db, optional: {optional}}}]")
     };
     let (optional, required) = (&*reads("a", true), &*reads("a", false));
-    // The Release and the Target before and after the edit, and whether a negative selector binds them.
-    for (releases, targets, may_exclude, expected) in [
-        ([a, b], ["a: live", "a: live"], false, "db"),
-        ([a, a], ["a: live", "b: live"], false, "db"),
-        ([a, ""], ["a: live", "a: live"], false, "db"),
-        ([a, "values: {db: orders}"], ["a: live", "a: live"], false, ""),
-        ([a, b], ["a: live, b: live", "a: live, b: live"], false, ""),
-        ([a, &a.replace("orders", "archive")], ["a: live", "a: live"], false, ""),
-        (["", a], ["a: live", "a: live"], false, ""),
-        ([a, a], ["", "a: live"], false, ""),
-        ([both, both], ["a: live", "b: live"], false, ""),
-        ([both, both], ["a: live, b: live", "a: live"], false, "db"),
-        ([&unless("a"), &unless("b")], ["a: live", "a: live"], false, "db"),
-        ([&unless("a"), &unless("a")], ["a: live", "b: live"], false, "db"),
-        ([optional, optional], ["a: x", "a: z"], false, ""),
-        ([optional, optional], ["a: x", "b: x"], false, "db"),
-        ([optional, &reads("b", true)], ["a: x", "a: x"], false, "db"),
-        ([required, required], ["a: x", "b: x"], false, ""),
-        ([a, a], ["", unbound], false, "Removed"),
-        ([a, a], [unbound, ""], false, ""),
-        ([a, a], [unbound, ""], true, "Installed"),
-        ([a, a], [unbound, unbound], true, ""),
+    let (peer, not_a) = (target("peer: live"), "matchExpressions: [{key: a, operator: DoesNotExist}]");
+    // The Release and the Target before and after the edit, and the binding selector. A peer has the label `peer`.
+    for (releases, targets, binding, expected) in [
+        ([a, b], ["a: live", "a: live"], "", "db"),
+        ([a, a], ["a: live", "b: live"], "", "db"),
+        ([a, ""], ["a: live", "a: live"], "", "db"),
+        ([a, "values: {db: orders}"], ["a: live", "a: live"], "", ""),
+        ([a, b], ["a: live, b: live", "a: live, b: live"], "", ""),
+        ([a, &a.replace("orders", "archive")], ["a: live", "a: live"], "", ""),
+        (["", a], ["a: live", "a: live"], "", ""),
+        ([a, a], ["", "a: live"], "", ""),
+        ([both, both], ["a: live", "b: live"], "", ""),
+        ([both, both], ["a: live, b: live", "a: live"], "", "db"),
+        ([&unless("a"), &unless("b")], ["a: live", "a: live"], "", "db"),
+        ([&unless("a"), &unless("a")], ["a: live", "b: live"], "", "db"),
+        ([optional, optional], ["a: x", "a: z"], "", ""),
+        ([optional, optional], ["a: x", "b: x"], "", "db"),
+        ([optional, &reads("b", true)], ["a: x", "a: x"], "", "db"),
+        ([required, required], ["a: x", "b: x"], "", ""),
+        (["values: {db: orders}", a], ["", ""], "", "db"),
+        (["values: {db: orders}", &selects("peer")], ["", ""], "", ""),
+        (["", a], ["", ""], "", ""),
+        ([unbound, a], [unbound, ""], "", "Lacking db"),
+        ([unbound, &selects("peer")], [unbound, ""], "", ""),
+        ([unbound, ""], [unbound, ""], not_a, "Installed"),
+        ([unbound, ""], [unbound, ""], &not_a.replace("key: a", "key: peer"), ""),
+        ([a, a], ["", unbound], "", "Removed"),
+        ([a, a], [unbound, ""], "", ""),
+        ([a, a], [unbound, ""], not_a, "Installed"),
+        ([a, a], [unbound, unbound], not_a, ""),
     ] {
-        let specs = releases.map(spec);
-        let recipes = specs.each_ref().map(|it| Recipe::of(it, Variants::default()));
+        let all = releases.map(|it| (it != unbound).then(|| with_variants((it, ""))));
+        let recipes = all.each_ref().map(|it| it.as_ref().map(Recipe::of_release));
         let bound = targets.map(|it| (it != unbound).then(|| target(it)));
-        let pairs = [0, 1].map(|at| Some((&recipes[at], facts(bound[at].as_ref()?))));
+        let pairs = [0, 1].map(|at| Some((recipes[at].as_ref()?, facts(bound[at].as_ref()?))));
+        let selector = serde_json::from_value(yaml(binding)).unwrap();
+        let stored: Vec<_> = bound[1].iter().chain([&peer]).map(|it| &it.0).collect();
+        let unmet = Unmet::of((all[0].as_ref(), all[1].as_ref().unwrap()), [&selector].into_iter(), &stored);
+        let found = losses::loss(&ObjectName::new("n", "web"), pairs, &unmet).map(|it| format!("{it:?}"));
         let found =
-            losses::loss(&ObjectName::new("n", "web"), pairs, may_exclude).map(|it| format!("{it:?}"));
-        let found = found.unwrap_or_default().replace("Lost({\"values.", "").replace("\"})", "");
+            found.unwrap_or_default().replace("({\"values.", " ").replace("\"})", "").replace("Lost ", "");
         assert_eq!(found, expected, "{releases:?} {targets:?}");
     }
 }

@@ -3,15 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use serde_json::Value;
 use solar_core::naming::object::ObjectName;
 use solar_core::profile;
 use solar_core::store::cache::Cache;
 
 use super::EARLIER_FIRST;
 use super::objects::Objects;
-use crate::apply::other_sets::{ByName, Doubt};
+use crate::apply::other_sets::{ByName, Doubt, OtherSets};
 use crate::effect::Edit;
-use crate::interim::{self, Moment};
+use crate::interim::{self, Moment, Unmet};
 
 const OTHER_FIRST: &str = "Run the job of that set first, and then repeat this one";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
@@ -54,6 +55,42 @@ pub(super) fn in_any_order(stored: &Objects, edits: &[&Edit<'_>], [old, new]: &[
         .collect()
 }
 
+/// Returns the keys and the values in the selectors of a Release or a Profile.
+fn selector_words(object: Option<&Value>) -> BTreeSet<&str> {
+    let Some(spec) = object.map(|it| &it["spec"]) else { return BTreeSet::new() };
+    let items = |list| Value::as_array(list).into_iter().flatten();
+    let mut words = BTreeSet::new();
+    for selector in items(&spec["overrides"]).chain([spec]).map(|it| &it["targetSelector"]) {
+        let labels = selector["matchLabels"].as_object().into_iter().flatten();
+        words.extend(labels.flat_map(|(key, value)| [Some(key.as_str()), value.as_str()]).flatten());
+        let terms =
+            items(&selector["matchExpressions"]).flat_map(|it| items(&it["values"]).chain([&it["key"]]));
+        words.extend(terms.filter_map(Value::as_str));
+    }
+    words.remove("");
+    words
+}
+
+/// Like [`in_any_order`], for labels that a kustomization or a template gives the Targets.
+pub(super) async fn in_renamed_text(
+    others: &OtherSets<'_>,
+    edits: &[&Edit<'_>],
+) -> Result<Vec<String>, String> {
+    let mut found = Vec::new();
+    for Edit { key, before, after } in edits {
+        let [old, new] = [*before, *after].map(selector_words);
+        if let Some(file) =
+            others.renaming(&Vec::from_iter(&old - &new), &Vec::from_iter(&new - &old)).await?
+        {
+            found.push(format!(
+                "the commit renames a label both in {key} and in {file}, which another job applies. Between the two jobs, its \
+                 selector would miss its Targets. So {IN_TWO}"
+            ));
+        }
+    }
+    Ok(found)
+}
+
 /// Describes what the step between two `states` takes from Targets, where one of the `doubtful` objects could make up for that.
 fn losses(
     cache: &Cache,
@@ -61,9 +98,9 @@ fn losses(
     states @ [before, after]: [&Objects; 2],
 ) -> Vec<String> {
     let is_doubtful = |kind, name: &ObjectName| doubtful.contains(&(kind, name.clone()));
-    let mut found = Vec::new();
+    let (all, mut found) = (after.targets.values().map(|it| &it.0).collect::<Vec<_>>(), Vec::new());
     for (name, new) in &after.releases {
-        let Some(old) = before.releases.get(name) else { continue };
+        let old = before.releases.get(name).map(|it| &**it);
         let bindings = before
             .bindings
             .iter()
@@ -78,12 +115,8 @@ fn losses(
             (is_for_all || named.contains(former) || is_doubtful("Target", former))
                 .then(|| (target, [earlier.get(former).copied(), later.get(target).copied()]))
         });
-        found.extend(interim::losses(
-            name,
-            [old, new],
-            after.selectors(name).any(interim::excludes),
-            targets,
-        ));
+        let unmet = Unmet::of((old, new), after.selectors(name), &all);
+        found.extend(interim::losses(name, [old.unwrap_or(new), new], &unmet, targets));
     }
     found
 }
@@ -100,7 +133,7 @@ pub(super) fn in_doubt(
             cause.as_ref().map(|it| format!(". If it has run, this job cannot see that, because {it}"));
         found.extend(losses(cache, objects, states).into_iter().map(|it| {
             format!(
-                "{it}. That may be half of a change, because the commit does not show in plain manifests what set {set} has yet to \
+                "{it}. That may be half of a change, because this job cannot tell what set {set} has yet to \
                  apply. {OTHER_FIRST}{}. If that job is refused, too, {IN_TWO}",
                 unseen.as_deref().unwrap_or_default()
             )

@@ -22,6 +22,8 @@ use super::other_sets::OtherSets;
 use crate::effect::Edit;
 use crate::interim::{Findings, Revisions};
 
+const AFTER_ROLLOUT: &str =
+    ". If another set applies the Release, you can also repeat this job when that rollout is complete";
 const EARLIER_FIRST: &str = "If they are two commits already, first run the job of the earlier one";
 
 /// Returns whether an edit changes what Releases read of a Target, or which Targets they are bound to.
@@ -100,21 +102,24 @@ async fn dangers(
     if let Some(others) = others.as_mut().filter(|_| is_shared) {
         if before.targets.is_empty() {
             let bound = cache.release_bindings.iter().map(|it| &it.target).collect();
-            return Ok(between::in_any_order(before, &edits, &others.in_git(bound).await?));
+            let found = between::in_any_order(before, &edits, &others.in_git(bound).await?);
+            return if found.is_empty() { between::in_renamed_text(others, &edits).await } else { Ok(found) };
         }
         whole = whole.with(&others.selection(selection).await?);
     }
     let states = [before, &before.edited(&edits), &whole.edited(&edits)];
     let Some(others) = &mut others else { return Ok(before_stages((cache, revisions), states)) };
-    let mut earlier = before.clone();
+    let (mut earlier, mut has_two_jobs) = (before.clone(), !others.awaited.is_empty());
     for (name, release) in before.releases.iter().filter(|_| changes_targets) {
         if let Some(stable) = before_rollout((name, release), revisions)
-            && others.has_gone_ahead(release).await?
+            && others.is_applied_early(release).await?
         {
             earlier.releases.insert(name.clone(), Arc::new(stable));
+            has_two_jobs = true;
         }
     }
     let mut found = before_stages((cache, revisions), [&earlier, states[1], states[2]]);
+    found.iter_mut().filter(|_| has_two_jobs).for_each(|it| it.push_str(AFTER_ROLLOUT));
     if found.is_empty() {
         found = between::before_jobs(cache, &others.awaited, states);
     }

@@ -52,7 +52,7 @@ impl OtherSets<'_> {
         }
         let in_chart = |file: &&String| outline.is_some_and(|it| it.has_in_chart(Path::new(file)));
         let mut new_files: Vec<_> = files.iter().filter(in_chart).collect();
-        // Without the set's record, an ignored file of the chart would seem new until the Release changes.
+        // Older changes do not count: without the set's record, an ignored file would seem new until the Release changes.
         if let Some(own) = self.own_commit.filter(|_| !new_files.is_empty())
             && let Since::Files(recent) = self.since(own).await?
         {
@@ -63,7 +63,7 @@ impl OtherSets<'_> {
     }
 
     /// Returns whether another set has already changed `stored` with the commits that bring the changes of this run.
-    pub async fn has_gone_ahead(&mut self, stored: &Release) -> Result<bool, String> {
+    pub async fn is_applied_early(&mut self, stored: &Release) -> Result<bool, String> {
         let commits = source_commit(stored).zip(self.own_commit).filter(|_| self.stamp(stored).is_some());
         let Some((theirs, own)) = commits else { return Ok(false) };
         if self.job.origin.commit.as_deref() == Some(theirs) {

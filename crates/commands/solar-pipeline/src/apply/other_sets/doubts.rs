@@ -3,6 +3,7 @@
 //! A kustomization or a template may make them, or their set may have missed an earlier commit.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -23,7 +24,7 @@ pub(in crate::apply) struct Doubt {
     pub cause: Option<String>,
 }
 
-/// Returns whether `manifest` is the very one that was applied with `stamp`.
+/// Returns whether `manifest` has the hash in `stamp`.
 fn is_stamped(stamp: &Stamp, manifest: &Value) -> bool {
     let mut manifest = manifest.clone();
     manifest::normalize(&mut manifest, &stamp.key.namespace).is_ok()
@@ -31,27 +32,55 @@ fn is_stamped(stamp: &Stamp, manifest: &Value) -> bool {
 }
 
 impl OtherSets<'_> {
-    /// Returns whether `set` may have something left to apply. Changes in the files of this run are not its own.
+    /// Returns the files and folders that a set with these `paths` reads. `None` if it reads a pipe, or files that the checkout lacks.
+    async fn inputs(&self, paths: &BTreeSet<String>) -> Result<Option<BTreeSet<PathBuf>>, String> {
+        let (top, mut files, mut inputs) = (&self.checkout.top, Vec::new(), BTreeSet::new());
+        for path in paths.iter().map(|it| it.trim_end_matches("/**")) {
+            if Path::new(path).is_absolute() || !top.join(path).exists() {
+                return Ok(None);
+            }
+            let tracked = self.checkout.files_in(path).await?;
+            if tracked.is_empty() {
+                return Ok(None);
+            }
+            files.extend(tracked);
+            inputs.insert(PathBuf::from(if path == "." { "" } else { path }));
+        }
+        let mut folders: BTreeSet<_> = files.iter().filter_map(|it| Path::new(it).parent()).collect();
+        folders.retain(|it| solar_build::has_kustomization(&top.join(it)));
+        inputs.extend(solar_build::kustomize_inputs(top, &folders)?);
+        Ok(Some(inputs).filter(|it| !it.is_empty()))
+    }
+
+    /// Returns whether the files of `set` may have changed since its last run. If they are unknown, all files count that this run does
+    /// not read.
     async fn may_lag(&mut self, set: &str) -> Result<bool, String> {
-        Ok(match self.standing(set).await? {
-            Standing::Elsewhere => false,
-            Standing::Unknown(_) => true,
-            Standing::At(commit) => match self.since(&commit).await? {
-                Since::Nothing => false,
-                Since::Files(files) => !files.iter().all(|it| self.is_own(it)),
-                Since::Unknown => true,
-            },
+        let (commit, paths) = match self.standing(set).await? {
+            Standing::Elsewhere => return Ok(false),
+            Standing::Unknown(_) => return Ok(true),
+            Standing::At(commit, paths) => (commit, paths),
+        };
+        let files = match self.since(&commit).await? {
+            Since::Nothing => return Ok(false),
+            Since::Unknown => return Ok(true),
+            Since::Files(files) => files,
+        };
+        Ok(match self.inputs(&paths).await? {
+            Some(inputs) => {
+                files.iter().flat_map(|it| Path::new(it).ancestors()).any(|it| inputs.contains(it))
+            }
+            None => !files.iter().all(|it| self.is_own(it)),
         })
     }
 
     /// Returns whether the object with `stamp` comes from this repository, but no manifest shows its next state.
-    async fn is_opaque(
+    async fn lacks_manifest(
         &mut self,
         (kind, name): &(&'static str, ObjectName),
         stamp: &Stamp,
     ) -> Result<bool, String> {
         let (written, steps) = (self.written().await?, self.steps_for(&stamp.set).await?);
-        if !written.kinds.contains(kind) && !matches!(self.standing(&stamp.set).await?, Standing::At(_)) {
+        if !written.kinds.contains(kind) && !matches!(self.standing(&stamp.set).await?, Standing::At(..)) {
             return Ok(false);
         }
         let namesakes = written.manifests.get(&(*kind, name.name.to_string())).map_or(&[][..], Vec::as_slice);
@@ -80,7 +109,7 @@ impl OtherSets<'_> {
             let is_open = lagging[&stamp.set]
                 && match key.0 {
                     "Release" => self.base(&releases[&key.1], &stamp.set).await?.is_some(),
-                    _ => self.is_opaque(&key, &stamp).await?,
+                    _ => self.lacks_manifest(&key, &stamp).await?,
                 };
             if is_open {
                 all.entry(stamp.set).or_default().objects.insert(key);

@@ -22,12 +22,12 @@ use crate::git::{Checkout, short};
 use crate::record::{Progress, Record, Set};
 use crate::stamp::Stamp;
 
-/// How far another set has come, according to its record.
+/// What the record of another set says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Standing {
-    /// It has last applied this commit, which the checkout has.
-    At(String),
-    /// It comes from another repository.
+    /// The set has applied this commit, which the checkout has. The paths are [`Guard::paths`](crate::record::Guard::paths).
+    At(String, BTreeSet<String>),
+    /// The set comes from another repository.
     Elsewhere,
     /// The record does not help, for this reason.
     Unknown(String),
@@ -105,7 +105,9 @@ impl<'a> OtherSets<'a> {
         };
         let repository = record.guard.as_ref().and_then(|it| it.repository.as_ref());
         Ok(match self.checkout.resolve(commit).await? {
-            Some(commit) => Standing::At(commit),
+            Some(commit) => {
+                Standing::At(commit, record.guard.iter().flat_map(|it| it.paths.clone()).collect())
+            }
             None if repository.is_some_and(|it| Some(it) != self.job.origin.repository.as_ref()) => {
                 Standing::Elsewhere
             }

@@ -118,7 +118,7 @@ impl OtherSets<'_> {
     /// Returns the last commit of the `set` of `stored`, unless that has nothing of HEAD left to apply.
     pub(super) async fn base(&mut self, stored: &Release, set: &str) -> Result<Option<String>, String> {
         let base = match (self.standing(set).await?, source_commit(stored)) {
-            (Standing::At(commit), _) => commit,
+            (Standing::At(commit, _), _) => commit,
             (_, Some(commit)) => commit.to_owned(),
             (_, None) => return Ok(None),
         };

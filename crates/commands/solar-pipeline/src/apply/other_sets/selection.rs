@@ -132,7 +132,7 @@ impl OtherSets<'_> {
             return Ok(known.clone());
         }
         let steps = Rc::new(match self.standing(set).await? {
-            Standing::At(commit) => self.steps(Some(&commit)).await?,
+            Standing::At(commit, _) => self.steps(Some(&commit)).await?,
             Standing::Elsewhere => Steps::new(),
             Standing::Unknown(_) => self.steps(self.own_commit).await?,
         });
@@ -207,7 +207,25 @@ impl OtherSets<'_> {
         Ok(next)
     }
 
-    /// Returns the manifests of those `targets` that have changed since the last commit of the run's own set, before and after.
+    /// Returns a file in which one of the `old` words has become one of the `new` ones since the last commit of the run's own set.
+    /// The run's own files do not count, nor do the selectors of other sets.
+    pub async fn renaming(&self, old: &[&str], new: &[&str]) -> Result<Option<String>, String> {
+        let checkout = self.checkout;
+        let Some(base) = self.own_commit.filter(|_| !old.is_empty() && !new.is_empty()) else {
+            return Ok(None);
+        };
+        if checkout.contains(base, "HEAD").await? != Some(false) {
+            return Ok(None);
+        }
+        let with =
+            async |commit, words| checkout.changed_with(base, commit, words).await.map(BTreeSet::from_iter);
+        let lost = &with(base, old).await? - &with("HEAD", old).await?;
+        let gained = &with("HEAD", new).await? - &with(base, new).await?;
+        let renamed = &(&lost & &gained) - &with("HEAD", &["targetSelector"]).await?;
+        Ok(renamed.into_iter().find(|it| !self.is_own(it)))
+    }
+
+    /// Returns the manifests of the `targets` that have changed since the last commit of the run's own set, before and after.
     pub async fn in_git(&self, targets: BTreeSet<&ObjectName>) -> Result<[ByName; 2], String> {
         let (steps, mut both) = (self.steps(self.own_commit).await?, [ByName::new(), ByName::new()]);
         for name in targets {
