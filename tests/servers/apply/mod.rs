@@ -6,6 +6,7 @@ mod commits;
 mod edits;
 mod following;
 mod input;
+mod kustomized;
 mod pruning;
 mod relay;
 mod remotes;

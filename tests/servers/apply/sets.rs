@@ -64,6 +64,24 @@ fn neither_job_unbinds_a_release_that_the_commit_keeps() {
 }
 
 #[test]
+fn a_stage_waits_for_its_renamed_label() {
+    let Some(team) = Team::new("sets-stage") else { return };
+    let commit = |key: &str| {
+        target(&team, "test", &format!("{key}: live"));
+        team.release(
+            "web",
+            &format!("targetSelector: {{}}, rollout: {{stages: [{{name: canary, {}}}]}}", selector(key)),
+        );
+        team.merge()
+    };
+    commit("wave").gives(0, &[]);
+    clusters(&team).gives(0, &[]);
+    commit("phase").is_refused(&["/test in a different stage"]);
+    clusters(&team).gives(0, &["1 changed"]);
+    team.apply("").gives(0, &["1 changed"]);
+}
+
+#[test]
 fn a_new_target_waits_for_the_variant_that_another_set_adds() {
     let Some(team) = Team::new("sets-variant") else { return };
     let add = |name: &str| {
@@ -92,15 +110,15 @@ fn a_new_target_waits_for_the_variant_that_another_set_adds() {
 }
 
 /// Gives the Target `edge` new userdata, and commits all files.
-fn grow(team: &Team, size: &str) {
+pub fn grow(team: &Team, size: &str) {
     let spec = format!("{TARGET}, reportInterval: 1h, userdata: {{size: {size}}}");
     team.repository.write("clusters/edge.yaml", manifest("Target", "edge", &spec));
     team.repository.commit("Edit");
 }
 
-const SIZED: &str =
+pub const SIZED: &str =
     "targetSelector: {}, valuesFromTarget: [{from: userdata.size, to: size}], targetNamespace: shop";
-const MIXED: &str = "gets the new values.size without the rest of the change";
+pub const MIXED: &str = "gets the new values.size without the rest of the change";
 
 #[test]
 fn new_userdata_waits_for_the_rollout_of_the_version_in_its_commit() {

@@ -2,85 +2,94 @@
 
 use kube_embedded::{Fault, FaultPlan, FaultRule};
 
-use super::sets::{clusters, job, rename, selector, target};
-use super::team::{TARGET, Team, manifest};
+use super::kustomized::overrides;
+use super::sets::{clusters, job, selector, target};
+use super::team::{Ended, TARGET, Team, manifest};
 
 const HALF: &str = "may be half of a change";
 
-fn overrides(key: &str) -> String {
-    format!("overrides: [{{{}, values: {{db: orders}}}}]", selector(key))
+/// Writes a template for objects of `kind`, and its `input`.
+fn template(team: &Team, kind: &str, input: &str) {
+    team.repository.write(
+        "objects.tmpl",
+        format!("{{{{- range . }}}}\n{}{{{{- end }}}}\n", manifest(kind, "{{ .name }}", "")),
+    );
+    team.repository.write("input.txt", input);
 }
 
-/// Gives the Target `prod` its labels with a kustomization.
-fn label(team: &Team, labels: &str) {
-    target(team, "prod", "");
-    let text = format!("{{resources: [prod.yaml], labels: [{{pairs: {{{labels}}}}}]}}");
-    team.repository.write("clusters/kustomization.yaml", text);
+/// Runs the job of `set` for the `text` that a template has made. No other job sees that file.
+fn generated(team: &Team, set: &str, text: &str) -> Ended {
+    let file = format!("{set}/out.yaml");
+    team.repository.write(".git/info/exclude", "out.yaml\n");
+    team.repository.write(&file, text);
+    let ended = job(team, &file);
+    std::fs::remove_file(team.repository.root.join(file)).unwrap();
+    ended
 }
 
-#[test]
-fn a_selector_waits_for_the_label_that_a_kustomization_adds() {
-    for (case, cause, spec) in [
-        (
-            "unseen-override",
-            "a different values.db",
-            (|key| format!("targetSelector: {{}}, {}", overrides(key))) as fn(&str) -> String,
-        ),
-        ("unseen-selector", "would be removed from", selector),
-    ] {
-        let Some(team) = Team::new(case) else { return };
-        let commit = |labels: &str, key: &str| {
-            label(&team, labels);
-            team.release("web", &spec(key));
-            team.repository.commit("Edit");
-        };
-        commit("env: live", "env");
-        clusters(&team).gives(0, &["1 created"]);
-        team.apply("").gives(0, &["1 created"]);
-
-        commit("tier: live", "tier");
-        clusters(&team).is_refused(&["/fleet has yet to apply"]);
-        job(&team, "fleet").is_refused(&[cause, HALF, "/clusters"]).omits("may not get");
-        team.apply("").is_refused(&[cause, HALF, "may not get ConfigMap", "solar-set-clusters"]);
-
-        commit("env: live, tier: live", "tier");
-        team.apply("").is_refused(&[cause]);
-        clusters(&team).gives(0, &["1 changed"]);
-        team.apply("").gives(0, &["1 changed"]);
-    }
+fn targets(team: &Team, labels: &str) -> Ended {
+    generated(team, "clusters", &manifest("Target", &format!("prod, labels: {{{labels}}}"), TARGET))
 }
 
-#[test]
-fn a_label_waits_for_the_selector_that_a_kustomization_patches() {
-    let write = |team: &Team, key: &str| {
-        team.release("web", "");
-        let patch =
-            format!("{{op: add, path: /spec/targetSelector, value: {{matchLabels: {{{key}: live}}}}}}");
-        let text = format!(
-            "{{resources: [web.yaml], patches: [{{target: {{kind: Release}}, patch: '- {patch}'}}]}}"
-        );
-        team.repository.write("fleet/kustomization.yaml", text);
-    };
-    rename("unseen-patch", "would be removed from", write);
+/// Returns a team whose template gives the Target `prod` the label `env`. The Release `web` has `spec`.
+fn with_template(case: &str, spec: &str) -> Option<Team> {
+    let team = Team::new(case)?;
+    template(&team, "Target", "env");
+    team.release("web", spec);
+    team.merge().gives(0, &["1 created"]);
+    targets(&team, "env: live").gives(0, &["1 created"]);
+    Some(team)
 }
 
 #[test]
 fn a_selector_waits_for_the_label_that_a_template_adds() {
-    let Some(team) = Team::new("unseen-template") else { return };
-    let template = manifest("Target", "{{ .name }}, labels: { {{ .key }}: live }", TARGET);
-    team.repository.write("clusters.tmpl", format!("{{{{- range . }}}}\n{template}{{{{- end }}}}\n"));
-    team.repository.write(".gitignore", "clusters/\n");
-    target(&team, "prod", "env: live");
-    team.release("web", &selector("env"));
-    team.repository.commit("Start");
-    job(&team, "clusters/prod.yaml").gives(0, &["1 created"]);
-    team.apply("").gives(0, &["1 created"]);
-
-    std::fs::remove_dir_all(team.repository.root.join("clusters")).unwrap();
-    team.repository.write("clusters.json", r#"[{"name": "prod", "key": "tier"}]"#);
+    let Some(team) = with_template("unseen-selector", &selector("env")) else { return };
+    template(&team, "Target", "env tier");
     team.release("web", &selector("tier"));
-    team.merge().is_refused(&["would be removed from", HALF]);
-    job(&team, "fleet").is_refused(&["would be removed from", HALF]);
+    team.merge().is_refused(&["would be removed from", HALF, "may not get ConfigMap", "solar-set-clusters"]);
+    job(&team, "fleet").is_refused(&["would be removed from", HALF, "/clusters"]).omits("may not get");
+    targets(&team, "env: live, tier: live").gives(0, &["1 changed"]);
+    team.apply("").gives(0, &["1 changed"]);
+
+    team.release("web", &selector("zone"));
+    team.repository.commit("Only change the files of this set");
+    job(&team, "fleet").gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_new_override_waits_for_the_label_that_a_template_adds() {
+    let Some(team) = with_template("unseen-override", "targetSelector: {}, values: {db: orders}") else {
+        return;
+    };
+    template(&team, "Target", "env tier");
+    for name in ["api", "web"] {
+        team.release(name, &format!("targetSelector: {{}}, values: {{db: test}}, {}", overrides("tier")));
+    }
+    team.merge()
+        .is_refused(&["a different values.db", "no Target has the labels of its override for values.db"]);
+    targets(&team, "env: live, tier: live").gives(0, &["1 changed"]);
+    team.apply("").gives(0, &["1 created, 1 changed"]);
+}
+
+#[test]
+fn a_label_waits_for_the_selector_that_a_template_changes() {
+    let Some(team) = Team::new("unseen-label") else { return };
+    let releases = |key: &str| {
+        let spec = format!("componentVersionRef: {{name: app}}, {}", selector(key));
+        generated(&team, "fleet", &manifest("Release", "web", &spec))
+    };
+    let commit = |labels: &str, key: &str| {
+        target(&team, "prod", labels);
+        template(&team, "Release", key);
+        team.repository.commit("Edit");
+        clusters(&team)
+    };
+    commit("env: live, tier: live", "env").gives(0, &["1 created"]);
+    releases("env").gives(0, &["1 created"]);
+
+    commit("tier: live", "tier").is_refused(&["would be removed from", HALF]);
+    releases("tier").gives(0, &["1 changed"]);
+    clusters(&team).gives(0, &["1 changed"]);
 }
 
 #[test]
@@ -102,77 +111,6 @@ fn a_failed_job_is_noticed_without_the_record_of_its_set() {
     team.repository.write("README.md", "The fleet\n");
     team.release("web", &selector("zone"));
     team.merge().gives(0, &["1 changed"]);
-}
-
-#[test]
-fn a_release_leaves_a_target_when_the_other_set_has_nothing_left_to_apply() {
-    let Some(team) = Team::new("unseen-meant") else { return };
-    label(&team, "env: live");
-    for name in ["api", "web"] {
-        team.release(name, &selector("env"));
-    }
-    team.merge().gives(0, &[]);
-    clusters(&team).gives(0, &[]);
-
-    team.release("api", &selector("zone"));
-    team.repository.write("README.md", "The fleet\n");
-    team.repository.commit("Change no file of the other set");
-    job(&team, "fleet").gives(0, &["1 changed"]);
-
-    label(&team, "env: live, size: small");
-    team.release("web", &selector("zone"));
-    team.repository.commit("Change both");
-    job(&team, "fleet").is_refused(&[HALF]);
-    clusters(&team).gives(0, &["1 changed"]);
-    job(&team, "fleet").gives(0, &["1 changed"]);
-}
-
-#[test]
-fn a_new_override_waits_for_the_label_that_it_selects() {
-    let Some(team) = Team::new("unseen-new") else { return };
-    label(&team, "env: live");
-    team.release("web", "targetSelector: {}, values: {db: orders}");
-    team.merge().gives(0, &[]);
-    clusters(&team).gives(0, &[]);
-
-    label(&team, "env: live, tier: live");
-    for name in ["api", "web"] {
-        team.release(name, &format!("targetSelector: {{}}, values: {{db: test}}, {}", overrides("tier")));
-    }
-    team.merge()
-        .is_refused(&["a different values.db", "no Target has the labels of its override for values.db"]);
-    clusters(&team).gives(0, &["1 changed"]);
-    team.apply("").gives(0, &["1 created, 1 changed"]);
-}
-
-#[test]
-fn a_file_of_both_sets_counts_for_the_other_one() {
-    rename("unseen-shared", "would be removed from", |team, key| {
-        team.release("web", "");
-        let patch =
-            format!("{{op: add, path: /spec/targetSelector, value: {{matchLabels: {{{key}: live}}}}}}");
-        team.repository.write(
-            "shared/kustomization.yaml",
-            format!("{{kind: Component, patches: [{{target: {{kind: Release}}, patch: '- {patch}'}}]}}"),
-        );
-        for (set, file) in [("fleet", "web"), ("clusters", "prod")] {
-            let text = format!("{{resources: [{file}.yaml], components: [../shared]}}");
-            team.repository.write(&format!("{set}/kustomization.yaml"), text);
-        }
-    });
-}
-
-#[test]
-fn an_account_that_cannot_read_the_targets_refuses_a_rename_in_a_kustomization() {
-    let Some(team) = Team::new("unseen-blind") else { return };
-    let commit = |labels: &str, key: &str| {
-        label(&team, labels);
-        team.release("web", &selector(key));
-        team.merge()
-    };
-    commit("env: live", "env").gives(0, &["1 created"]);
-    commit("tier: live", "tier").is_refused(&["renames a label", "clusters/kustomization.yaml"]);
-    commit("env: live, tier: live", "tier").gives(0, &["1 changed"]);
 }
 
 #[test]

@@ -51,6 +51,20 @@ pub(crate) fn check_unused(context: &Context<'_>, folder: &Path) -> Result<(), S
 }
 
 impl Fleet {
+    /// Returns the kustomizations in the `folders` that have objects of the controller's kinds, and that none of the others lists.
+    pub fn outermost(context: &Context<'_>, folders: impl Iterator<Item = PathBuf>) -> Vec<Self> {
+        let all = folders.map(|folder| Self { inputs: Inputs::of(context, &folder), folder });
+        let mut found: Vec<_> = all.filter(|it| it.inputs.has_own_kinds).collect();
+        let parts = found.iter().flat_map(|own| own.inputs.paths.iter().filter(|it| **it != own.folder));
+        let parts: BTreeSet<_> = parts.cloned().collect();
+        found.retain(|it| !parts.contains(&it.folder));
+        found
+    }
+
+    pub fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     /// Returns whether kustomize reads `file`.
     pub fn reads(&self, file: &Candidate<'_>) -> bool {
         self.inputs.paths.contains(if file.is_kustomization() { &file.folder } else { &file.real })

@@ -1,4 +1,4 @@
-//! Reads Releases as a build would, but makes no chart and runs no program.
+//! Reads Releases and kustomizations as a build would, but makes no chart.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -9,12 +9,27 @@ use tokio_util::sync::CancellationToken;
 
 use crate::context::Context;
 use crate::defaults::{self, Finder};
+use crate::fleet::Fleet;
 use crate::folder::Recipe;
 use crate::parallel::lock;
 use crate::programs::Programs;
 use crate::release::{Origin, Request};
 use crate::root::Root;
 use crate::{Access, kustomize};
+
+/// How long kustomize may take for one kustomization.
+const TIMEOUT: Duration = Duration::from_mins(1);
+
+/// A kustomization with objects for the management cluster. All paths are relative to the top of the checkout.
+#[derive(Debug)]
+pub struct Kustomization {
+    /// Its folder.
+    pub folder: PathBuf,
+    /// The files that it reads.
+    pub inputs: BTreeSet<PathBuf>,
+    /// Its output, each object with the file that first defines it.
+    pub objects: Vec<(PathBuf, Value)>,
+}
 
 /// A Release without its chart.
 #[derive(Debug, Default)]
@@ -36,10 +51,14 @@ impl Outline {
     }
 }
 
-fn with_context<T: Send>(top: &Path, work: impl FnOnce(&Context<'_>) -> T + Send) -> Result<T, String> {
+fn with_context<T: Send>(
+    top: &Path,
+    cancel: &CancellationToken,
+    work: impl FnOnce(&Context<'_>) -> T + Send,
+) -> Result<T, String> {
     let run = || {
         let root = Root::new(top.to_owned(), BTreeSet::new(), BTreeSet::new());
-        let programs = Programs::new(Duration::ZERO, CancellationToken::new())?;
+        let programs = Programs::new(TIMEOUT, cancel.clone())?;
         Ok(work(&Context::new(root, &programs, Access::default())))
     };
     // The runtime of `Programs` must not end in an async task.
@@ -48,15 +67,38 @@ fn with_context<T: Send>(top: &Path, work: impl FnOnce(&Context<'_>) -> T + Send
 
 /// Reads the `releases`, whose paths are relative to the `top` of a checkout. An invalid Release gives `None`.
 pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<Outline>>, String> {
-    with_context(top, |context| {
+    with_context(top, &CancellationToken::new(), |context| {
         let mut finder = Finder::new(&context.root, Some(top));
         releases.iter().map(|(file, release)| read(context, &mut finder, file, release)).collect()
     })
 }
 
 /// Returns the files that the kustomizations in the `folders` read. All paths are relative to the `top` of a checkout.
-pub fn kustomize_inputs(top: &Path, folders: &BTreeSet<&Path>) -> Result<BTreeSet<PathBuf>, String> {
-    with_context(top, |context| folders.iter().flat_map(|it| inputs(context, &top.join(it))).collect())
+pub fn kustomize_inputs(top: &Path, folders: &BTreeSet<PathBuf>) -> Result<BTreeSet<PathBuf>, String> {
+    with_context(top, &CancellationToken::new(), |context| {
+        folders.iter().flat_map(|it| inputs(context, &top.join(it))).collect()
+    })
+}
+
+/// Builds the outermost kustomizations in the `folders` that have objects of the controller's kinds. It leaves out any that fail.
+pub fn kustomizations(
+    top: &Path,
+    folders: &BTreeSet<PathBuf>,
+    cancel: &CancellationToken,
+) -> Result<Vec<Kustomization>, String> {
+    let inner = |path: &Path| path.strip_prefix(top).unwrap_or(path).to_owned();
+    with_context(top, cancel, |context| {
+        let build = |fleet: Fleet| {
+            let objects =
+                fleet.objects(context).ok()?.into_iter().map(|(origin, it)| (inner(&origin.real), it));
+            let inputs = inputs(context, fleet.folder()).into_iter().collect();
+            Some(Kustomization { folder: inner(fleet.folder()), inputs, objects: objects.collect() })
+        };
+        Fleet::outermost(context, folders.iter().map(|it| top.join(it)))
+            .into_iter()
+            .filter_map(build)
+            .collect()
+    })
 }
 
 fn read(context: &Context<'_>, finder: &mut Finder<'_>, file: &Path, release: &Value) -> Option<Outline> {

@@ -4,22 +4,10 @@
 
 /// The functions that return the values of their argument, or a summary of them, and so hide what a comparison has dropped.
 const SUMMARIES: [&str; 9] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc", "topk", "bottomk"];
-/// The functions that return an amount. Its value 1 does not mean success.
-const AMOUNTS: [&str; 13] = [
-    "sum",
-    "count",
-    "count_values",
-    "group",
-    "sum_over_time",
-    "count_over_time",
-    "increase",
-    "changes",
-    "resets",
-    "rate",
-    "irate",
-    "delta",
-    "idelta",
-];
+/// The functions that add up samples. Their value 1 does not mean success.
+const TOTALS: [&str; 6] = ["sum", "count", "count_values", "group", "sum_over_time", "count_over_time"];
+/// The same for the functions that count events.
+const RATES: [&str; 7] = ["increase", "changes", "resets", "rate", "irate", "delta", "idelta"];
 const ABSENCES: [&str; 2] = ["absent", "absent_over_time"];
 const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
 /// The most parentheses that are looked into.
@@ -117,15 +105,22 @@ fn operands<'a, 'b>(tokens: &'b [Token<'a>]) -> impl Iterator<Item = &'b [Token<
     })
 }
 
-/// Returns the name of a function in [`AMOUNTS`] whose result `text` returns.
-fn amount(text: &str, depth: usize) -> Option<&str> {
+/// Returns the name of a function that `is_amount`, and whose result `text` returns.
+fn amount(text: &str, is_amount: Filter, depth: usize) -> Option<&str> {
     let tokens = tokens(text);
     let measurements = operands(&tokens).filter(|it| !it.iter().any(|it| it.is(&COMPARISONS)));
-    measurements.flat_map(|it| it.split(|it| it.is(&["+"]))).find_map(|values| match values {
-        [Token::Word(name), ..] if argument(values, |it| it.is(&AMOUNTS)).is_some() => Some(*name),
-        _ if depth == MAX_DEPTH => None,
-        [Token::Group(inner)] => amount(inner, depth + 1),
-        _ => amount(argument(values, |it| !it.is(&ABSENCES))?, depth + 1),
+    measurements.flat_map(|it| it.split(|it| it.is(&["+", "-"]))).find_map(|term| {
+        // A share of totals is 1 if all Pods are ready, but a share of rates is also 1 if all requests fail.
+        let (values, is_amount): (_, Filter) = match term.iter().position(|it| it.is(&["/"])) {
+            Some(at) => (&term[..at], |it| it.is(&RATES)),
+            None => (term, is_amount),
+        };
+        match values {
+            [Token::Word(name), ..] if argument(values, is_amount).is_some() => Some(*name),
+            _ if depth == MAX_DEPTH => None,
+            [Token::Group(inner)] => amount(inner, is_amount, depth + 1),
+            _ => amount(argument(values, |it| !it.is(&ABSENCES))?, is_amount, depth + 1),
+        }
     })
 }
 
@@ -174,9 +169,9 @@ pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
              Within `count`, keep the comparison, and add those"
         ));
     }
-    amount(query, 0).map_or(Ok(()), |function| {
+    amount(query, |it| it.is(&TOTALS) || it.is(&RATES), 0).map_or(Ok(()), |function| {
         Err(format!(
-            "--query returns the result of `{function}`, which is also 1 for one error, or for one good sample among bad ones: give \
+            "--query returns the result of `{function}`, so 1 does not prove that all is well: give \
              --below or --above"
         ))
     })
@@ -236,7 +231,8 @@ mod tests {
             ("clamp_max(sum(ready), 1)", counts),
             ("increase(restarts[10m])", counts),
             ("histogram_quantile(0.9, sum(rate(seconds[5m])) by (le))", counts),
-            ("sum(a) + count(b)", counts),
+            ("count(a) - sum(b)", counts),
+            ("(sum(rate(errors[5m])) or vector(0)) / sum(rate(requests[5m]))", counts),
             ("sum(a) + count(b) < bool 1", compares),
             ("sum(ready) / count(ready)", measures),
             ("sum(ready) == bool count(ready)", compares),

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use solar_api::Release;
+use solar_api::{Release, Stage};
 use solar_core::naming::object::ObjectName;
+use solar_core::naming::selector;
 use solar_core::reporting::wording::listed_grouped;
 use solar_rollout::diff::Settings;
 
@@ -23,6 +24,8 @@ pub(super) enum Detour {
     Removed,
     Installed,
     Values(BTreeSet<String>),
+    /// It is in the wrong stage.
+    Stage,
     /// It loses these values of its own.
     Lost(BTreeSet<String>),
     /// It is installed without the overrides for these values.
@@ -30,6 +33,16 @@ pub(super) enum Detour {
 }
 
 impl Recipe<'_> {
+    /// Returns the name of the Target's stage, which is empty if no stage selects it. `None` without stages.
+    pub(super) fn stage(&self, facts: Facts<'_>) -> Option<&str> {
+        let selects = |it: &&Stage| {
+            it.target_selector
+                .as_ref()
+                .is_none_or(|it| selector::matches(it, &facts.target.labels) == Ok(true))
+        };
+        Some(self.spec.rollout.as_ref()?.stages.iter().find(selects).map_or("", |it| &it.name))
+    }
+
     /// Like [`Self::values`], but an unknown `variant` becomes `default`, as it does in the chart.
     fn effective(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
         let mut values = self.merged(release, facts)?;
@@ -73,20 +86,25 @@ pub(super) fn detour(
         pair.zip(half)
             .is_some_and(|(one, half)| std::ptr::eq(one.0.spec, half.0.spec) && one.1.is_like(&half.1))
     };
+    let [old, interim, new] =
+        [before, half, whole].map(|it| it.and_then(|(recipe, facts)| recipe.stage(facts)));
     let paths = match (before, half, whole) {
         (Some(_), None, _) if whole.is_some() || retires => return Some(Detour::Removed),
         (None, Some(_), None) => return (!retires).then_some(Detour::Installed),
         (_, None, _) => return None,
         _ if is_half(before) || is_half(whole) => return None,
         (Some(before), Some(half), Some(whole)) => {
-            let interim = values(half)?;
-            &differing(&values(before).unwrap_or_default(), &interim) & &differing(&interim, &values(whole)?)
+            let half = values(half)?;
+            &differing(&values(before).unwrap_or_default(), &half) & &differing(&half, &values(whole)?)
         }
         (Some(other), Some(half), None) | (None, Some(half), Some(other)) => {
             own_differences(name, [half, other])?
         }
     };
-    (!paths.is_empty()).then_some(Detour::Values(paths))
+    if !paths.is_empty() {
+        return Some(Detour::Values(paths));
+    }
+    (interim.is_some() && new.is_some() && interim != old && interim != new).then_some(Detour::Stage)
 }
 
 /// Returns a clause for each group of Targets on which the Release `name` takes a detour. The further arguments are those of `detour`.
@@ -117,6 +135,7 @@ pub(super) fn describe<'a>(
     let clause = |(detour, targets): (Detour, Vec<&ObjectName>)| {
         let targets = listed_grouped(&targets, MAX_NAMED);
         let result = match detour {
+            Detour::Stage => format!("have {targets} in a different stage"),
             Detour::Removed => format!("be removed from {targets}"),
             Detour::Installed => format!("be installed on {targets}"),
             Detour::Values(paths) => format!("give {targets} neither the old nor the new {}", named(paths)),

@@ -80,6 +80,10 @@ pub(super) fn loss(name: &ObjectName, pairs: [Pair<'_>; 2], unmet: &Unmet) -> Op
         [None, Some(_)] if unmet.may_exclude => return Some(Detour::Installed),
         [None, Some(_)] => return (!unmet.paths.is_empty()).then(|| Detour::Lacking(unmet.paths.clone())),
     };
+    let stages = before.0.stage(before.1).zip(after.0.stage(after.1));
+    if before.1.is_like(&after.1) && stages.is_some_and(|(old, new)| old != new) {
+        return Some(Detour::Stage);
+    }
     // A Target that lacks a required value is held, and keeps what it runs.
     let changed = differing(&before.0.values(name, before.1)?, &after.0.values(name, after.1)?);
     if changed.is_empty() {

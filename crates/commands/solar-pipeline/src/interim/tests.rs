@@ -37,6 +37,10 @@ fn selects(label: &str) -> String {
     format!("overrides: [{{targetSelector: {{matchLabels: {{{label}: live}}}}, values: {{db: orders}}}}]")
 }
 
+fn staged(label: &str) -> String {
+    format!("rollout: {{stages: [{{name: first, targetSelector: {{matchLabels: {{{label}: live}}}}}}]}}")
+}
+
 #[test]
 fn the_running_revision_with_the_new_target_must_give_the_old_or_the_new_state() {
     let (a, b, shared) = (&*selects("a"), &*selects("b"), &*selects("peer"));
@@ -141,6 +145,7 @@ fn half_a_commit_must_leave_each_value_old_or_new() {
     let (a, b) = (&*selects("a"), &*selects("b"));
     let (moved, scaled) = ("values: {db: orders}", &*format!("{a}, values: {{db: test, size: 2}}"));
     let (asks, unbound, retired) = ("valuesFromTarget: [{from: labels.a, to: variant}]", "-", "--");
+    let [by_a, by_b] = ["a", "b"].map(staged);
     let [few, more, renamed] = ["x", "x w", "w"].map(|it| format!("{asks} | default {it}"));
     // The Release with its variants, and the Target: before the commit, after this job, and after the other one.
     for (releases, targets, expected) in [
@@ -163,6 +168,10 @@ fn half_a_commit_must_leave_each_value_old_or_new() {
         ([a, "", ""], ["a: live", "a: live", retired], "db"),
         ([a, scaled, scaled], ["a: live", "a: live", retired], ""),
         ([a, a, a], ["a: live", "", unbound], "db"),
+        ([&by_a, &by_b, &by_b], ["a: live", "a: live", "b: live"], "Stage"),
+        ([&by_a, &by_b, &by_b], ["b: live", "b: live", "b: live, c: x"], ""),
+        ([&by_a, &by_a, &by_a], ["a: live", "b: live", "b: live"], ""),
+        ([&by_a, &by_a, &by_a], ["", "", "a: live"], ""),
         ([&few, &few, &more], ["a: x", "a: w", "a: w"], "variant"),
         ([&few, &few, &more], [unbound, "a: w", "a: w"], "variant"),
         ([&few, &few, &more], [unbound, "a: z", "a: z"], ""),
@@ -226,6 +235,8 @@ fn a_target_loses_a_value_when_no_new_label_replaces_its_source() {
         ([unbound, &selects("peer")], [unbound, ""], "", ""),
         ([unbound, ""], [unbound, ""], not_a, "Installed"),
         ([unbound, ""], [unbound, ""], &not_a.replace("key: a", "key: peer"), ""),
+        ([&staged("a"), &staged("b")], ["a: live", "a: live"], "", "Stage"),
+        ([&staged("a"), &staged("a")], ["a: live", ""], "", ""),
         ([a, a], ["", unbound], "", "Removed"),
         ([a, a], [unbound, ""], "", ""),
         ([a, a], [unbound, ""], not_a, "Installed"),

@@ -14,7 +14,7 @@ use crate::apply::other_sets::{ByName, Doubt, OtherSets};
 use crate::effect::Edit;
 use crate::interim::{self, Moment, Unmet};
 
-const OTHER_FIRST: &str = "Run the job of that set first, and then repeat this one";
+const OTHER_FIRST: &str = "Run the job of that set for this commit first, and then repeat this one";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
                       remove them";
 
@@ -60,7 +60,11 @@ fn selector_words(object: Option<&Value>) -> BTreeSet<&str> {
     let Some(spec) = object.map(|it| &it["spec"]) else { return BTreeSet::new() };
     let items = |list| Value::as_array(list).into_iter().flatten();
     let mut words = BTreeSet::new();
-    for selector in items(&spec["overrides"]).chain([spec]).map(|it| &it["targetSelector"]) {
+    for selector in items(&spec["overrides"])
+        .chain(items(&spec["rollout"]["stages"]))
+        .chain([spec])
+        .map(|it| &it["targetSelector"])
+    {
         let labels = selector["matchLabels"].as_object().into_iter().flatten();
         words.extend(labels.flat_map(|(key, value)| [Some(key.as_str()), value.as_str()]).flatten());
         let terms =
@@ -134,7 +138,8 @@ pub(super) fn in_doubt(
         found.extend(losses(cache, objects, states).into_iter().map(|it| {
             format!(
                 "{it}. That may be half of a change, because this job cannot tell what set {set} has yet to \
-                 apply. {OTHER_FIRST}{}. If that job is refused, too, {IN_TWO}",
+                 apply. {OTHER_FIRST}{}. If that job is refused, too, change one set in each commit, and add new labels before you \
+                 remove the old ones",
                 unseen.as_deref().unwrap_or_default()
             )
         }));

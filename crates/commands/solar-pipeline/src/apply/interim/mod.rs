@@ -42,7 +42,7 @@ fn reads_differently(Edit { key, before, after }: &Edit<'_>) -> bool {
     let rules = |release: Option<&Value>| {
         let (spec, annotations) = (release?.get("spec")?, &release?["metadata"]["annotations"]);
         let fields = ["targetSelector", "overrides", "valuesFromTarget"].map(|it| spec[it].clone());
-        Some((fields, annotations[SOURCE_VARIANTS_ANNOTATION].clone()))
+        Some((fields, spec["rollout"]["stages"].clone(), annotations[SOURCE_VARIANTS_ANNOTATION].clone()))
     };
     key.own_kind() == Some("Release") && after.is_some() && rules(*before) != rules(*after)
 }

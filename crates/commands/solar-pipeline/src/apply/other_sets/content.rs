@@ -4,16 +4,36 @@
 
 use std::path::Path;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use solar_api::Release;
 use solar_build::Outline;
 
 use super::releases::{Document, FIELDS, releases_in, source_commit};
 use super::selection::follow;
 use super::{OtherSets, Since};
+use crate::stamp::{self, Stamp};
 
 /// Stands for the version of a folder's next chart, which only a build knows.
 const NEXT_VERSION: &str = "0.0.0-next";
+/// The fields that the build of a folder rewrites.
+const BUILT_FIELDS: [&str; 4] = ["chart", "decryption", "helm", "uniqueName"];
+
+fn names_folder(spec: &Value) -> bool {
+    spec["chart"]["url"].as_str().is_some_and(|it| it.starts_with("file:"))
+}
+
+/// Returns `spec` with the stored value of each field that differs from the manifest in the `stamp`.
+fn as_applied(stored: &Release, stamp: &Stamp, spec: &Value) -> Value {
+    let (hashes, stored) = (stamp::hashes(&stamp.key, &json!({ "spec": spec })), json!(stored.spec));
+    let is_built = |field: &str| names_folder(spec) && BUILT_FIELDS.contains(&field);
+    let mut old = spec.clone();
+    for field in hashes.keys().chain(stamp.spec.keys()).filter(|it| !is_built(it)) {
+        if hashes.get(field) != stamp.spec.get(field) && old.is_object() {
+            old[field] = stored[field].clone();
+        }
+    }
+    old
+}
 
 /// Returns `stored` after the step from the spec `old` to `new`, apart from the [`FIELDS`] and the stages.
 fn stepped(stored: &Release, [old, new]: [&Value; 2], has_new_files: bool) -> Option<Release> {
@@ -25,27 +45,30 @@ fn stepped(stored: &Release, [old, new]: [&Value; 2], has_new_files: bool) -> Op
     });
     follow(&mut spec, &old, &new);
     // A build turns these fields into the chart.
-    let is_folder = new["chart"]["url"].as_str().is_some_and(|it| it.starts_with("file:"));
-    let is_rebuilt =
-        is_folder && ["/chart", "/helm/patches"].iter().any(|it| old.pointer(it) != new.pointer(it));
-    if (has_new_files || is_rebuilt) && spec["chart"].is_object() {
+    let has_new_recipe =
+        names_folder(&new) && ["/chart", "/helm/patches"].iter().any(|it| old.pointer(it) != new.pointer(it));
+    if (has_new_files || has_new_recipe) && spec["chart"].is_object() {
         spec["chart"]["version"] = NEXT_VERSION.into();
     }
     Some(Release { spec: serde_json::from_value(spec).ok()?, ..stored.clone() })
 }
 
 impl OtherSets<'_> {
-    /// Returns `stored` with the chart and the settings that its `set` has yet to apply, if there are any.
+    /// Returns `stored` with the chart and the settings that its set has yet to apply, if there are any.
+    /// A document that `is_rebuilt` comes from a changed kustomization, so git does not have its earlier version.
     pub(super) async fn with_content(
         &mut self,
-        (stored, set): (&Release, &str),
-        (file, document): &Document,
+        (stored, stamp): (&Release, &Stamp),
+        ((file, document), is_rebuilt): (&Document, bool),
         outline: Option<&Outline>,
     ) -> Result<Option<Release>, String> {
-        let Some(base) = self.base(stored, set).await? else { return Ok(None) };
+        let Some(base) = self.base(stored, &stamp.set).await? else { return Ok(None) };
         let Since::Files(files) = self.since(&base).await? else { return Ok(None) };
         let mut old = None;
-        if files.iter().any(|it| Path::new(it) == file) && !self.checkout.has_added(&base, file).await? {
+        if !is_rebuilt
+            && files.iter().any(|it| Path::new(it) == file)
+            && !self.checkout.has_added(&base, file).await?
+        {
             let text = self.checkout.text_in(&base, file).await?.unwrap_or_default();
             let is_same = |it: &Value, field| it["metadata"][field] == document["metadata"][field];
             old = releases_in(&text).find(|it| is_same(it, "name") && is_same(it, "namespace"));
@@ -58,7 +81,12 @@ impl OtherSets<'_> {
         {
             new_files.retain(|it| recent.contains(it));
         }
-        let specs = [old.as_ref().unwrap_or(document), document].map(|it| &it["spec"]);
+        let rebuilt =
+            outline.filter(|_| is_rebuilt).map(|it| (as_applied(stored, stamp, &it.spec), &it.spec));
+        let specs = match &rebuilt {
+            Some((old, new)) => [old, *new],
+            None => [old.as_ref().unwrap_or(document), document].map(|it| &it["spec"]),
+        };
         Ok(stepped(stored, specs, !new_files.is_empty()).filter(|it| it.spec != stored.spec))
     }
 

@@ -1,6 +1,6 @@
 //! The objects that another set may have yet to change, in a way that the commit does not show.
 //!
-//! A kustomization or a template may make them, or their set may have missed an earlier commit.
+//! A template or a script may make them, or their set may have missed an earlier commit.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -34,22 +34,11 @@ fn is_stamped(stamp: &Stamp, manifest: &Value) -> bool {
 impl OtherSets<'_> {
     /// Returns the files and folders that a set with these `paths` reads. `None` if it reads a pipe, or files that the checkout lacks.
     async fn inputs(&self, paths: &BTreeSet<String>) -> Result<Option<BTreeSet<PathBuf>>, String> {
-        let (top, mut files, mut inputs) = (&self.checkout.top, Vec::new(), BTreeSet::new());
-        for path in paths.iter().map(|it| it.trim_end_matches("/**")) {
-            if Path::new(path).is_absolute() || !top.join(path).exists() {
-                return Ok(None);
-            }
-            let tracked = self.checkout.files_in(path).await?;
-            if tracked.is_empty() {
-                return Ok(None);
-            }
-            files.extend(tracked);
-            inputs.insert(PathBuf::from(if path == "." { "" } else { path }));
-        }
-        let mut folders: BTreeSet<_> = files.iter().filter_map(|it| Path::new(it).parent()).collect();
-        folders.retain(|it| solar_build::has_kustomization(&top.join(it)));
-        inputs.extend(solar_build::kustomize_inputs(top, &folders)?);
-        Ok(Some(inputs).filter(|it| !it.is_empty()))
+        let Some(folders) = self.kustomizations_in(paths).await? else { return Ok(None) };
+        let mut inputs = solar_build::kustomize_inputs(&self.checkout.top, &folders)?;
+        let named = paths.iter().map(|it| it.trim_end_matches("/**"));
+        inputs.extend(named.map(|it| PathBuf::from(if it == "." { "" } else { it })));
+        Ok(Some(inputs))
     }
 
     /// Returns whether the files of `set` may have changed since its last run. If they are unknown, all files count that this run does
@@ -79,6 +68,9 @@ impl OtherSets<'_> {
         (kind, name): &(&'static str, ObjectName),
         stamp: &Stamp,
     ) -> Result<bool, String> {
+        if self.built(&stamp.set).await?.get(&stamp.key).is_some_and(|it| it.is_next(stamp)) {
+            return Ok(false);
+        }
         let (written, steps) = (self.written().await?, self.steps_for(&stamp.set).await?);
         if !written.kinds.contains(kind) && !matches!(self.standing(&stamp.set).await?, Standing::At(..)) {
             return Ok(false);

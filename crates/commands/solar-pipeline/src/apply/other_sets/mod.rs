@@ -3,6 +3,7 @@
 
 mod content;
 mod doubts;
+mod kustomized;
 mod releases;
 mod selection;
 
@@ -13,6 +14,7 @@ use std::rc::Rc;
 use solar_core::naming::object::ObjectName;
 
 pub(super) use self::doubts::Doubt;
+use self::kustomized::Output;
 pub(super) use self::selection::ByName;
 use self::selection::{Steps, Written};
 use super::Job;
@@ -57,6 +59,8 @@ pub(super) struct OtherSets<'a> {
     changes: BTreeMap<String, Since>,
     /// By set.
     steps: BTreeMap<String, Rc<Steps>>,
+    /// By set.
+    outputs: BTreeMap<String, Rc<Output>>,
     written: Option<Rc<Written>>,
     /// The Releases whose next state cannot be read from the commit.
     generated: BTreeSet<ObjectName>,
@@ -69,9 +73,21 @@ impl<'a> OtherSets<'a> {
     pub fn new(job: &'a Job<'a>, record: &'a Record, manifests: &'a [Manifest]) -> Option<Self> {
         let checkout = job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?;
         let own = manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect();
-        let (standings, changes, steps, written, generated, awaited) = Default::default();
+        let (standings, changes, steps, outputs, written, generated, awaited) = Default::default();
         let own_commit = record.last_commit();
-        Some(Self { job, checkout, own_commit, own, standings, changes, steps, written, generated, awaited })
+        Some(Self {
+            job,
+            checkout,
+            own_commit,
+            own,
+            standings,
+            changes,
+            steps,
+            outputs,
+            written,
+            generated,
+            awaited,
+        })
     }
 
     fn is_other(&self, stamp: &Stamp) -> bool {

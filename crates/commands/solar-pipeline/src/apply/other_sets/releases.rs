@@ -25,6 +25,17 @@ pub(super) const FIELDS: [&str; 4] = ["targetSelector", "values", "overrides", "
 /// A document of the kind Release, and its file.
 pub(super) type Document = (PathBuf, Value);
 
+/// How a [`Document`] relates to its Release.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Source {
+    /// It is the only one.
+    Whole,
+    /// It is a manifest with patches, or one of these.
+    Part,
+    /// It is the output of a kustomization, which may have changed since the set's last commit.
+    Built { is_pending: bool },
+}
+
 /// Returns the `namesakes` that belong to `stored`. Several results are a manifest and its patches.
 fn own<'a>(stored: &Release, namesakes: &'a [Document], default_namespace: &str) -> Vec<&'a Document> {
     let file = stored.annotations().get(SOURCE_FILE_ANNOTATION);
@@ -139,7 +150,7 @@ impl OtherSets<'_> {
         Ok(false)
     }
 
-    /// Returns whether the step from `stored` to `later` comes from a commit that its `set` has yet to apply. Otherwise a kustomization
+    /// Returns whether the step from `stored` to `later` comes from a commit that its `set` has yet to apply. Otherwise a script
     /// or a namesake explains it.
     async fn is_pending(
         &mut self,
@@ -167,6 +178,11 @@ impl OtherSets<'_> {
         let names: Vec<_> = others.iter().map(|(name, _)| &*name.name).collect();
         let (written, mut all) = (documents(self.checkout, &names).await?, Vec::new());
         for (name, stamp) in &others {
+            if let Some(built) = self.built(&stamp.set).await?.get(&stamp.key) {
+                let document = (built.file.clone(), built.manifest.clone());
+                all.push((*name, stamp, document, Source::Built { is_pending: built.is_pending }));
+                continue;
+            }
             let namesakes = written.get(&*name.name).map_or(&[][..], Vec::as_slice);
             let own = own(&stored[*name], namesakes, stamp.set.split('/').next().unwrap_or_default());
             if namesakes.is_empty() && self.is_deleted(&stored[*name], &stamp.set).await? {
@@ -175,19 +191,23 @@ impl OtherSets<'_> {
             } else if own.is_empty() || own.iter().any(|it| self.is_kustomized(&it.0)) {
                 self.generated.insert((*name).clone());
             }
-            all.extend(own.iter().map(|it| (*name, stamp, *it, own.len() == 1)));
+            let source = if own.len() == 1 { Source::Whole } else { Source::Part };
+            all.extend(own.into_iter().map(|it| (*name, stamp, it.clone(), source)));
         }
         let wanted: Vec<_> = all.iter().map(|(.., (file, document), _)| (&**file, document)).collect();
         let outlines = solar_build::outlines(&self.checkout.top, &wanted)?;
-        for ((name, stamp, written, is_alone), outline) in all.into_iter().zip(outlines) {
+        for ((name, stamp, document, source), outline) in all.into_iter().zip(outlines) {
             let stored = changed.get(name).and_then(Option::as_ref).unwrap_or(&stored[name]);
+            let is_rebuilt = source == Source::Built { is_pending: true };
             let mut next = match stored.spec.rollout {
-                Some(_) => self.with_content((stored, &stamp.set), written, outline.as_ref()).await?,
+                Some(_) => {
+                    self.with_content((stored, stamp), (&document, is_rebuilt), outline.as_ref()).await?
+                }
                 None => None,
             };
             let start = next.as_ref().unwrap_or(stored);
-            if let Some(later) = later((start, stamp), (written, outline), is_alone) {
-                if self.is_pending((start, &stamp.set), &later).await? {
+            if let Some(later) = later((start, stamp), (&document, outline), source != Source::Part) {
+                if is_rebuilt || self.is_pending((start, &stamp.set), &later).await? {
                     next = Some(later.0);
                 } else {
                     self.generated.insert(name.clone());

@@ -1,6 +1,6 @@
 //! The commit's changes to the Targets, Profiles and bindings of other sets.
 //!
-//! These objects may have more labels than their manifests. So only the difference between two commits counts.
+//! These objects may have more labels than their plain manifests. So only the difference between two commits counts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -176,10 +176,19 @@ impl OtherSets<'_> {
     /// Returns the next state of each `stored` object that another set has yet to change. A deleted object is null.
     /// New Profiles and bindings are included.
     pub async fn selection(&mut self, stored: &ByName) -> Result<ByName, String> {
-        let mut next = ByName::new();
+        let (mut next, mut used) = (ByName::new(), BTreeSet::new());
         for (key @ (kind, name), before) in stored {
-            let Some(Stamp { set, .. }) = Stamp::of(before).filter(|it| self.is_other(it)) else { continue };
-            let (steps, mut after) = (self.steps_for(&set).await?, before.clone());
+            let Some(stamp) = Stamp::of(before).filter(|it| self.is_other(it)) else { continue };
+            let (steps, output) = (self.steps_for(&stamp.set).await?, self.built(&stamp.set).await?);
+            if let Some(built) = output.get(&stamp.key).filter(|it| it.is_next(&stamp)) {
+                if !built.is_stamped(&stamp) {
+                    next.insert(key.clone(), built.manifest.clone());
+                    self.awaited.insert(stamp.set.clone());
+                }
+                used.insert((stamp.set, built.folder.clone()));
+                continue;
+            }
+            let mut after = before.clone();
             for (old, new) in steps_of(&steps, kind, name).filter(|(old, _)| !old.is_null()) {
                 if new.is_null() {
                     after = Value::Null;
@@ -189,7 +198,7 @@ impl OtherSets<'_> {
             }
             if after != *before {
                 next.insert(key.clone(), after);
-                self.awaited.insert(set);
+                self.awaited.insert(stamp.set);
             }
         }
         for (set, steps) in &self.steps {
@@ -200,6 +209,19 @@ impl OtherSets<'_> {
                     && !stored.contains_key(&key)
                 {
                     next.insert(key.clone(), placed(new, &key.1));
+                    self.awaited.insert(set.clone());
+                }
+            }
+        }
+        for (set, folder) in used {
+            for (key, built) in
+                self.outputs[&set].iter().filter(|(_, it)| it.is_pending && it.folder == folder)
+            {
+                let kind = KINDS.into_iter().find(|it| *it != "Target" && Some(*it) == key.own_kind());
+                if let Some(key) =
+                    kind.map(|it| (it, key.object_name())).filter(|it| !stored.contains_key(it))
+                {
+                    next.insert(key, built.manifest.clone());
                     self.awaited.insert(set.clone());
                 }
             }

@@ -1,0 +1,124 @@
+//! Kustomizations make the Targets of one set, and their Releases in another.
+
+use super::sets::{MIXED, SIZED, clusters, grow, rename, selector, target};
+use super::team::Team;
+
+pub fn overrides(key: &str) -> String {
+    format!("overrides: [{{{}, values: {{db: orders}}}}]", selector(key))
+}
+
+/// Gives the Target `prod` its labels with a kustomization.
+fn label(team: &Team, labels: &str) {
+    target(team, "prod", "");
+    let text = format!("{{resources: [prod.yaml], labels: [{{pairs: {{{labels}}}}}]}}");
+    team.repository.write("clusters/kustomization.yaml", text);
+}
+
+/// Returns the field of a kustomization that sets a path in the spec of each Release.
+fn patches(path: &str, value: &str) -> String {
+    format!(
+        "patches: [{{target: {{kind: Release}}, patch: '- {{op: add, path: /spec/{path}, value: {value}}}'}}]"
+    )
+}
+
+fn patch(team: &Team, path: &str, value: &str) {
+    team.repository
+        .write("fleet/kustomization.yaml", format!("{{resources: [web.yaml], {}}}", patches(path, value)));
+}
+
+#[test]
+fn a_selector_waits_for_the_label_that_a_kustomization_adds() {
+    let with_override: fn(&str) -> String = |key| format!("targetSelector: {{}}, {}", overrides(key));
+    for (case, cause, spec) in [
+        ("kustomized-override", "neither the old nor the new values.db", with_override),
+        ("kustomized-selector", "would be removed from", selector),
+    ] {
+        let Some(team) = Team::new(case) else { return };
+        let commit = |labels: &str, key: &str| {
+            label(&team, labels);
+            team.release("web", &spec(key));
+            team.merge()
+        };
+        commit("env: live", "env").gives(0, &["1 created"]);
+        clusters(&team).gives(0, &["1 created"]);
+
+        commit("tier: live", "tier").is_refused(&[cause, "/clusters has yet to apply"]);
+        clusters(&team).is_refused(&[cause, "/fleet has yet to apply"]);
+
+        commit("env: live, tier: live", "tier").is_refused(&[cause]);
+        clusters(&team).gives(0, &["1 changed"]);
+        team.apply("").gives(0, &["1 changed"]);
+
+        // Both halves are known, so a Target may lose something in either order.
+        commit("env: live, tier: live, size: small", "zone").gives(0, &["1 changed"]);
+        clusters(&team).gives(0, &["1 changed"]);
+    }
+}
+
+#[test]
+fn a_label_waits_for_the_selector_that_a_shared_component_patches() {
+    rename("kustomized-shared", "would be removed from", |team, key| {
+        team.release("web", "");
+        let patches = patches("targetSelector", &format!("{{matchLabels: {{{key}: live}}}}"));
+        team.repository.write("shared/kustomization.yaml", format!("{{kind: Component, {patches}}}"));
+        for (set, file) in [("fleet", "web"), ("clusters", "prod")] {
+            let text = format!("{{resources: [{file}.yaml], components: [../shared]}}");
+            team.repository.write(&format!("{set}/kustomization.yaml"), text);
+        }
+    });
+}
+
+#[test]
+fn a_new_target_waits_for_the_override_in_a_patch() {
+    let Some(team) = Team::new("kustomized-new") else { return };
+    target(&team, "test", "");
+    team.release("web", "targetSelector: {}");
+    patch(&team, "overrides", "[]");
+    team.merge().gives(0, &[]);
+    clusters(&team).gives(0, &[]);
+
+    target(&team, "prod", "env: live");
+    patch(&team, "overrides", overrides("env").trim_start_matches("overrides: "));
+    team.repository.commit("Add a site");
+    clusters(&team).is_refused(&["/prod neither the old nor the new values.db"]);
+    team.apply("").gives(0, &["1 changed"]);
+    clusters(&team).gives(0, &["1 created"]);
+}
+
+#[test]
+fn new_userdata_does_not_come_with_the_version_in_a_patch() {
+    let Some(team) = Team::new("kustomized-version") else { return };
+    team.write(
+        "Release",
+        "web",
+        &format!("chart: {{url: 'oci://charts.test/web', version: 0.1.0}}, {SIZED}, rollout: {{}}"),
+    );
+    patch(&team, "chart/version", "1.0.0");
+    grow(&team, "small");
+    clusters(&team).gives(0, &[]);
+    team.apply("").gives(0, &[]);
+
+    let file = team.repository.root.join("fleet/kustomization.yaml");
+    team.repository.write(
+        "fleet/kustomization.yaml",
+        format!("# The fleet\n{}", std::fs::read_to_string(file).unwrap()),
+    );
+    grow(&team, "medium");
+    clusters(&team).gives(0, &["1 changed"]);
+    patch(&team, "chart/version", "2.0.0");
+    grow(&team, "large");
+    clusters(&team).is_refused(&[MIXED]);
+}
+
+#[test]
+fn an_account_that_cannot_read_the_targets_refuses_a_rename_in_a_kustomization() {
+    let Some(team) = Team::new("kustomized-blind") else { return };
+    let commit = |labels: &str, key: &str| {
+        label(&team, labels);
+        team.release("web", &selector(key));
+        team.merge()
+    };
+    commit("env: live", "env").gives(0, &["1 created"]);
+    commit("tier: live", "tier").is_refused(&["renames a label", "clusters/kustomization.yaml"]);
+    commit("env: live, tier: live", "tier").gives(0, &["1 changed"]);
+}
