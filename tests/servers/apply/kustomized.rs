@@ -119,6 +119,8 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_in_a_kustomization()
         team.merge()
     };
     commit("env: live", "env").gives(0, &["1 created"]);
-    commit("tier: live", "tier").is_refused(&["renames a label", "clusters/kustomization.yaml"]);
+    commit("tier: live", "tier").is_refused(&["moves to a label", "clusters/kustomization.yaml"]);
+    commit("env: live, tier: live", "tier").is_refused(&["one commit for each step"]);
+    commit("env: live, tier: live", "env").gives(0, &[]);
     commit("env: live, tier: live", "tier").gives(0, &["1 changed"]);
 }

@@ -268,7 +268,24 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("tier: live", "tier");
     team.apply("").is_refused(&["platform/prod neither the old nor the new values.db"]);
     commit("env: live, tier: live", "tier");
+    team.apply("").is_refused(&["one commit for each step"]);
+    team.apply("--allow-mixed-state").gives(0, &["1 changed"]);
+
+    // A path filter skips this set's job for the first of these commits.
+    commit("tier: live, zone: live", "tier");
+    commit("tier: live, zone: live", "zone");
     team.apply("").gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_label_from_git_is_not_reported_as_a_change_outside_git() {
+    for team in Team::on_both("sets-label") {
+        for labels in ["env: live", "tier: live"] {
+            target(&team, "prod", labels);
+            team.repository.commit("Edit");
+            clusters(&team).gives(0, &[]).omits("outside git");
+        }
+    }
 }
 
 #[test]

@@ -57,6 +57,20 @@ fn a_selector_waits_for_the_label_that_a_template_adds() {
 }
 
 #[test]
+fn the_record_shows_that_a_script_without_a_template_has_yet_to_run() {
+    let Some(team) = Team::new("unseen-script") else { return };
+    let commit = |key: &str| {
+        team.repository.write("inventory.csv", format!("prod,{key}\n"));
+        team.release("web", &format!("targetSelector: {{}}, {}", overrides(key)));
+        team.repository.commit("Edit");
+        job(&team, "fleet")
+    };
+    commit("env").gives(0, &["1 created"]);
+    targets(&team, "env: live").gives(0, &["1 created"]);
+    commit("tier").is_refused(&["a different values.db", HALF]);
+}
+
+#[test]
 fn a_new_override_waits_for_the_label_that_a_template_adds() {
     let Some(team) = with_template("unseen-override", "targetSelector: {}, values: {db: orders}") else {
         return;

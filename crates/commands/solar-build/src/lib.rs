@@ -54,7 +54,7 @@ use self::folder::Recipe;
 use self::git::WorkTree;
 pub use self::helm::{Access, PlainHttp};
 pub use self::kustomize::{has_kustomization, kustomized_folder, without_quotes};
-pub use self::outline::{Kustomization, Outline, kustomizations, kustomize_inputs, outlines};
+pub use self::outline::{Kustomization, Outline, kustomizations, outlines};
 use self::parallel::lock;
 use self::programs::Programs;
 pub use self::reads::Reads;

@@ -73,13 +73,6 @@ pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<O
     })
 }
 
-/// Returns the files that the kustomizations in the `folders` read. All paths are relative to the `top` of a checkout.
-pub fn kustomize_inputs(top: &Path, folders: &BTreeSet<PathBuf>) -> Result<BTreeSet<PathBuf>, String> {
-    with_context(top, &CancellationToken::new(), |context| {
-        folders.iter().flat_map(|it| inputs(context, &top.join(it))).collect()
-    })
-}
-
 /// Builds the outermost kustomizations in the `folders` that have objects of the controller's kinds. It leaves out any that fail.
 pub fn kustomizations(
     top: &Path,

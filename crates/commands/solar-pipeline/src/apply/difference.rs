@@ -13,6 +13,8 @@ use crate::stamp::Stamp;
 /// The field managers of `kubectl apply`. Until an object has a stamp, their fields come from git.
 pub(super) const PREDECESSORS: [&str; 2] = ["kubectl", CLIENT_SIDE];
 const CLIENT_SIDE: &str = "kubectl-client-side-apply";
+/// The manager of the fields that an object had before the server tracked their owners.
+const UNTRACKED: &str = "before-first-apply";
 
 /// The fields in which an object differs from its manifest.
 #[derive(Default)]
@@ -67,8 +69,9 @@ impl<'a> Stored<'a> {
 
     /// Returns whether somebody else has set the field, or a part of it.
     pub fn is_patched(&self, path: &[String]) -> bool {
-        !self.is_untouched(path)
-            && fields::owners(self.object, path).iter().any(|it| !self.speaks_for_git(it))
+        let owners = fields::owners(self.object, path);
+        let is_ours = |it: &str| self.speaks_for_git(it) || it == UNTRACKED && owners.contains(&MANAGER);
+        !self.is_untouched(path) && !owners.iter().all(|it| is_ours(it))
     }
 
     /// Returns whether a [changed](Difference::changed) field of an unchanged manifest was edited. For other kinds than ours, the

@@ -61,7 +61,7 @@ impl<'a> Ledger<'a> {
         match endpoint.get().await {
             Ok(stored) => Ok(parse(set, stored.as_ref())),
             Err(Problem::Forbidden(_)) => {
-                Ok(Err(format!("this account may not get {key}: add that right to its Role")))
+                Ok(Err(format!("this account may not get {key}: add that permission to its Role")))
             }
             Err(problem) => {
                 Err(format!("cannot tell what set {set} has yet to apply: cannot read {key}: {problem}"))

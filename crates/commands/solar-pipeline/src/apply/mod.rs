@@ -80,7 +80,7 @@ pub struct Flags {
     /// Change the address of the charts of connected clusters, each of which then needs `connect`
     #[arg(long)]
     pub allow_move: bool,
-    /// Change Targets although they would run neither the old nor the new state of a Release until their stage
+    /// Apply although Targets may run neither the old nor the new state of a Release until their stage, or the job of another set
     #[arg(long)]
     pub allow_mixed_state: bool,
     /// Whether the set's namespace only comes from the context.

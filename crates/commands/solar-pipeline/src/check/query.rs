@@ -6,7 +6,7 @@
 const SUMMARIES: [&str; 9] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc", "topk", "bottomk"];
 /// The functions that add up samples. Their value 1 does not mean success.
 const TOTALS: [&str; 6] = ["sum", "count", "count_values", "group", "sum_over_time", "count_over_time"];
-/// The same for the functions that count events.
+/// The functions that count events. Their value 1 does not mean success either.
 const RATES: [&str; 7] = ["increase", "changes", "resets", "rate", "irate", "delta", "idelta"];
 const ABSENCES: [&str; 2] = ["absent", "absent_over_time"];
 const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
@@ -166,7 +166,7 @@ pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
     if let Some((operator, _)) = found(|it| !it.is(&ABSENCES)).iter().find(|(_, has_bool)| !has_bool) {
         return Err(format!(
             "--query compares with `{operator}` without `bool`, which hides the samples that fail: give --below or --above instead. \
-             Within `count`, keep the comparison, and add those"
+             Within `count`, keep the comparison, and add a bound"
         ));
     }
     amount(query, |it| it.is(&TOTALS) || it.is(&RATES), 0).map_or(Ok(()), |function| {

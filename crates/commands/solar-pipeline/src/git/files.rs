@@ -125,6 +125,15 @@ impl Checkout {
         Ok(listed.split_terminator('\0').map(str::to_owned).collect())
     }
 
+    /// Returns the parent of the first commit after `base` that changes one of the `paths`.
+    pub(crate) async fn before_change(&self, base: &str, paths: &[&str]) -> Result<Option<String>, String> {
+        let range = format!("{base}..HEAD");
+        let list = [&["--literal-pathspecs", "rev-list", "--first-parent", &range, "--"], paths].concat();
+        let listed = self.ask(async |git| git.ask(&list).await).await?.unwrap_or_default();
+        let Some(first) = listed.lines().last() else { return Ok(None) };
+        self.resolve(&format!("{first}^")).await
+    }
+
     /// Returns the files that differ between two commits, from the top.
     pub(crate) async fn changed(&self, earlier: &str, later: &str) -> Result<Vec<String>, String> {
         let diff = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", earlier, later, "--"];

@@ -71,7 +71,7 @@ fn own<'a>(
     layers.flat_map(|(values, selector)| by_path(values).into_keys().map(move |it| (it, selector))).collect()
 }
 
-/// Decides from a Target and its Release before and after an edit.
+/// Returns what a Target loses. The `pairs` are the Target and its Release before and after an edit.
 pub(super) fn loss(name: &ObjectName, pairs: [Pair<'_>; 2], unmet: &Unmet) -> Option<Detour> {
     let (before, after) = match pairs {
         [Some(before), Some(after)] => (before, after),

@@ -1,6 +1,6 @@
 //! Refuses a run whose half of a commit is only right together with the half of another set.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -10,11 +10,13 @@ use solar_core::store::cache::Cache;
 
 use super::EARLIER_FIRST;
 use super::objects::Objects;
-use crate::apply::other_sets::{ByName, Doubt, OtherSets};
+use crate::apply::other_sets::{ByName, Doubts, OtherSets};
 use crate::effect::Edit;
 use crate::interim::{self, Moment, Unmet};
 
 const OTHER_FIRST: &str = "Run the job of that set for this commit first, and then repeat this one";
+const IN_THREE: &str = "This account cannot read the Targets, so it cannot see whether that job has run. Use one commit for each \
+                        step: add the new label, change the Release, and remove the old label";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
                       remove them";
 
@@ -43,15 +45,17 @@ pub(super) fn before_jobs(cache: &Cache, sets: &BTreeSet<String>, states: [&Obje
 }
 
 /// Returns the dangers for an account that may not read the Targets. Their manifests change from `old` to `new`.
-/// The account cannot tell whether their job has run, so a danger must exist in both job orders.
-pub(super) fn in_any_order(stored: &Objects, edits: &[&Edit<'_>], [old, new]: &[ByName; 2]) -> Vec<String> {
+pub(super) fn without_targets(
+    stored: &Objects,
+    edits: &[&Edit<'_>],
+    [old, new]: &[ByName; 2],
+) -> Vec<String> {
     let scope = new.keys().map(|(_, name)| name.namespace.clone()).collect();
-    let (before, theirs) = (&stored.with(old), &stored.with(new));
-    let (ours, whole) = (&before.edited(edits), &theirs.edited(edits));
-    let names = ours.releases.keys().filter(|it| !detours(it, &scope, [before, theirs, whole]).is_empty());
-    let found = names.flat_map(|it| detours(it, &scope, [before, ours, whole]));
+    let before = &stored.with(old);
+    let (ours, whole) = (&before.edited(edits), &stored.with(new).edited(edits));
+    let found = ours.releases.keys().flat_map(|it| detours(it, &scope, [before, ours, whole]));
     found
-        .map(|it| format!("another job applies the commit's Targets, and without those, {it}. So {IN_TWO}"))
+        .map(|it| format!("another job applies the commit's Targets, and without those, {it}. {IN_THREE}"))
         .collect()
 }
 
@@ -75,20 +79,20 @@ fn selector_words(object: Option<&Value>) -> BTreeSet<&str> {
     words
 }
 
-/// Like [`in_any_order`], for labels that a kustomization or a template gives the Targets.
-pub(super) async fn in_renamed_text(
+/// Like [`without_targets`], for labels that a kustomization or a template gives the Targets.
+pub(super) async fn without_labels(
     others: &OtherSets<'_>,
     edits: &[&Edit<'_>],
 ) -> Result<Vec<String>, String> {
     let mut found = Vec::new();
     for Edit { key, before, after } in edits {
         let [old, new] = [*before, *after].map(selector_words);
-        if let Some(file) =
-            others.renaming(&Vec::from_iter(&old - &new), &Vec::from_iter(&new - &old)).await?
+        if !old.is_subset(&new)
+            && !new.is_subset(&old)
+            && let Some(file) = others.gaining(&Vec::from_iter(&new - &old)).await?
         {
             found.push(format!(
-                "the commit renames a label both in {key} and in {file}, which another job applies. Between the two jobs, its \
-                 selector would miss its Targets. So {IN_TWO}"
+                "a selector of {key} moves to a label that the same commit adds to {file}, which another job applies. {IN_THREE}"
             ));
         }
     }
@@ -128,19 +132,16 @@ fn losses(
 /// Returns the dangers while the changes of other sets are unknown. The two states are before and after the run.
 pub(super) fn in_doubt(
     cache: &Cache,
-    doubts: &BTreeMap<String, Doubt>,
+    (others, doubts): (&OtherSets<'_>, &Doubts),
     states: [&Objects; 2],
 ) -> Vec<String> {
     let mut found = Vec::new();
-    for (set, Doubt { objects, cause }) in doubts {
-        let unseen =
-            cause.as_ref().map(|it| format!(". If it has run, this job cannot see that, because {it}"));
+    for (set, objects) in doubts {
         found.extend(losses(cache, objects, states).into_iter().map(|it| {
             format!(
-                "{it}. That may be half of a change, because this job cannot tell what set {set} has yet to \
-                 apply. {OTHER_FIRST}{}. If that job is refused, too, change one set in each commit, and add new labels before you \
-                 remove the old ones",
-                unseen.as_deref().unwrap_or_default()
+                "{it}. That may be half of a change, because this job cannot tell what set {set} has yet to apply. {OTHER_FIRST}{}. \
+                 If that job is refused, too, change one set in each commit, and add new labels before you remove the old ones",
+                others.caveat(set)
             )
         }));
     }

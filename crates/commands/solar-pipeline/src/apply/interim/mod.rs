@@ -68,11 +68,13 @@ async fn dangers(
 ) -> Result<Vec<String>, String> {
     let edits: Vec<_> = edits.iter().filter(|it| it.key.own_kind().is_some()).collect();
     let changes_targets = edits.iter().any(|it| may_matter(it));
-    let is_shared = match &mut others {
+    let (has_manifests, is_shared) = match &mut others {
         Some(others) if changes_targets || edits.iter().any(|it| reads_differently(it)) => {
-            others.may_select().await?
+            let has_manifests = others.may_select().await?;
+            // A script may make the Targets without any manifest.
+            (has_manifests, has_manifests || !others.has_own_targets())
         }
-        _ => false,
+        _ => (false, false),
     };
     if !changes_targets && !is_shared {
         return Ok(Vec::new());
@@ -99,11 +101,11 @@ async fn dangers(
         whole.releases.remove(&name);
         whole.releases.extend(release.map(|it| (name, it)));
     }
-    if let Some(others) = others.as_mut().filter(|_| is_shared) {
+    if let Some(others) = others.as_mut().filter(|_| has_manifests) {
         if before.targets.is_empty() {
             let bound = cache.release_bindings.iter().map(|it| &it.target).collect();
-            let found = between::in_any_order(before, &edits, &others.in_git(bound).await?);
-            return if found.is_empty() { between::in_renamed_text(others, &edits).await } else { Ok(found) };
+            let found = between::without_targets(before, &edits, &others.in_git(bound).await?);
+            return if found.is_empty() { between::without_labels(others, &edits).await } else { Ok(found) };
         }
         whole = whole.with(&others.selection(selection).await?);
     }
@@ -119,13 +121,14 @@ async fn dangers(
         }
     }
     let mut found = before_stages((cache, revisions), [&earlier, states[1], states[2]]);
-    found.iter_mut().filter(|_| has_two_jobs).for_each(|it| it.push_str(AFTER_ROLLOUT));
+    let caveats: String = others.awaited.iter().map(|it| others.caveat(it)).collect();
+    found.iter_mut().filter(|_| has_two_jobs).for_each(|it| it.extend([AFTER_ROLLOUT, &caveats]));
     if found.is_empty() {
         found = between::before_jobs(cache, &others.awaited, states);
     }
     if found.is_empty() {
-        found =
-            between::in_doubt(cache, &others.doubts(selection, &before.releases).await?, [before, states[1]]);
+        let doubts = others.doubts(selection, &before.releases).await?;
+        found = between::in_doubt(cache, (others, &doubts), [before, states[1]]);
     }
     Ok(found)
 }

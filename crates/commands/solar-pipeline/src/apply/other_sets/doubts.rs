@@ -3,7 +3,6 @@
 //! A template or a script may make them, or their set may have missed an earlier commit.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -15,14 +14,8 @@ use super::{OtherSets, Since, Standing};
 use crate::apply::manifest;
 use crate::stamp::Stamp;
 
-/// What a run does not know about another set.
-#[derive(Default)]
-pub(in crate::apply) struct Doubt {
-    /// The kind and the name of each object that may be about to change.
-    pub objects: BTreeSet<(&'static str, ObjectName)>,
-    /// Why the run cannot see whether the set's job has run.
-    pub cause: Option<String>,
-}
+/// The kind and the name of each object that may be about to change, by set.
+pub(in crate::apply) type Doubts = BTreeMap<String, BTreeSet<(&'static str, ObjectName)>>;
 
 /// Returns whether `manifest` has the hash in `stamp`.
 fn is_stamped(stamp: &Stamp, manifest: &Value) -> bool {
@@ -32,33 +25,16 @@ fn is_stamped(stamp: &Stamp, manifest: &Value) -> bool {
 }
 
 impl OtherSets<'_> {
-    /// Returns the files and folders that a set with these `paths` reads. `None` if it reads a pipe, or files that the checkout lacks.
-    async fn inputs(&self, paths: &BTreeSet<String>) -> Result<Option<BTreeSet<PathBuf>>, String> {
-        let Some(folders) = self.kustomizations_in(paths).await? else { return Ok(None) };
-        let mut inputs = solar_build::kustomize_inputs(&self.checkout.top, &folders)?;
-        let named = paths.iter().map(|it| it.trim_end_matches("/**"));
-        inputs.extend(named.map(|it| PathBuf::from(if it == "." { "" } else { it })));
-        Ok(Some(inputs))
-    }
-
-    /// Returns whether the files of `set` may have changed since its last run. If they are unknown, all files count that this run does
-    /// not read.
+    /// Returns whether the input of `set` may have changed since its last run. A script may read any file, except those of this run.
     async fn may_lag(&mut self, set: &str) -> Result<bool, String> {
-        let (commit, paths) = match self.standing(set).await? {
-            Standing::Elsewhere => return Ok(false),
-            Standing::Unknown(_) => return Ok(true),
-            Standing::At(commit, paths) => (commit, paths),
-        };
-        let files = match self.since(&commit).await? {
-            Since::Nothing => return Ok(false),
-            Since::Unknown => return Ok(true),
-            Since::Files(files) => files,
-        };
-        Ok(match self.inputs(&paths).await? {
-            Some(inputs) => {
-                files.iter().flat_map(|it| Path::new(it).ancestors()).any(|it| inputs.contains(it))
-            }
-            None => !files.iter().all(|it| self.is_own(it)),
+        Ok(match self.standing(set).await? {
+            Standing::Elsewhere => false,
+            Standing::Unknown(_) => true,
+            Standing::At(commit, _) => match self.since(&commit).await? {
+                Since::Nothing => false,
+                Since::Files(files) => !files.iter().all(|it| self.is_own(it)),
+                Since::Unknown => true,
+            },
         })
     }
 
@@ -72,10 +48,11 @@ impl OtherSets<'_> {
             return Ok(false);
         }
         let (written, steps) = (self.written().await?, self.steps_for(&stamp.set).await?);
-        if !written.kinds.contains(kind) && !matches!(self.standing(&stamp.set).await?, Standing::At(..)) {
+        let namesakes = written.manifests.get(&(*kind, name.name.to_string())).map_or(&[][..], Vec::as_slice);
+        let is_here = !namesakes.is_empty() || written.templates.contains(kind);
+        if !is_here && !matches!(self.standing(&stamp.set).await?, Standing::At(..)) {
             return Ok(false);
         }
-        let namesakes = written.manifests.get(&(*kind, name.name.to_string())).map_or(&[][..], Vec::as_slice);
         let mut versions =
             namesakes.iter().map(|it| &it.1).chain(steps_of(&steps, kind, name).map(|it| &it.0));
         Ok(namesakes.iter().any(|it| self.is_kustomized(&it.0)) || !versions.any(|it| is_stamped(stamp, it)))
@@ -86,8 +63,8 @@ impl OtherSets<'_> {
         &mut self,
         selection: &ByName,
         releases: &BTreeMap<ObjectName, Arc<Release>>,
-    ) -> Result<BTreeMap<String, Doubt>, String> {
-        let (mut all, mut lagging) = (BTreeMap::<_, Doubt>::new(), BTreeMap::new());
+    ) -> Result<Doubts, String> {
+        let (mut all, mut lagging) = (Doubts::new(), BTreeMap::new());
         let selection = selection.iter().filter_map(|(key, it)| Some((key.clone(), Stamp::of(it)?)));
         let generated = self
             .generated
@@ -104,12 +81,7 @@ impl OtherSets<'_> {
                     _ => self.lacks_manifest(&key, &stamp).await?,
                 };
             if is_open {
-                all.entry(stamp.set).or_default().objects.insert(key);
-            }
-        }
-        for (set, doubt) in &mut all {
-            if let Standing::Unknown(why) = self.standing(set).await? {
-                doubt.cause = Some(why);
+                all.entry(stamp.set).or_default().insert(key);
             }
         }
         Ok(all)

@@ -60,10 +60,7 @@ fn output(all: Vec<Kustomization>, namespace: &str, changed: &[String]) -> Outpu
 impl OtherSets<'_> {
     /// Returns the folders of HEAD that have a kustomization, within a set's `paths`. Returns `None` if the set reads a pipe, or files
     /// that the checkout lacks.
-    pub(super) async fn kustomizations_in(
-        &self,
-        paths: &BTreeSet<String>,
-    ) -> Result<Option<BTreeSet<PathBuf>>, String> {
+    async fn kustomizations_in(&self, paths: &BTreeSet<String>) -> Result<Option<BTreeSet<PathBuf>>, String> {
         let (top, mut folders) = (&self.checkout.top, BTreeSet::new());
         for path in paths.iter().map(|it| it.trim_end_matches("/**")) {
             if Path::new(path).is_absolute() || !top.join(path).exists() {
@@ -83,7 +80,7 @@ impl OtherSets<'_> {
         Ok(Some(folders).filter(|_| !paths.is_empty()))
     }
 
-    /// Builds the kustomizations of `set`. If its paths are unknown, all kustomizations count that this run does not read.
+    /// Builds the kustomizations of `set`. If its paths are unknown, it builds every kustomization that this run does not read.
     pub(super) async fn built(&mut self, set: &str) -> Result<Rc<Output>, String> {
         if let Some(known) = self.outputs.get(set) {
             return Ok(known.clone());

@@ -6,6 +6,7 @@ mod doubts;
 mod kustomized;
 mod releases;
 mod selection;
+mod unreadable;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -13,7 +14,7 @@ use std::rc::Rc;
 
 use solar_core::naming::object::ObjectName;
 
-pub(super) use self::doubts::Doubt;
+pub(super) use self::doubts::Doubts;
 use self::kustomized::Output;
 pub(super) use self::selection::ByName;
 use self::selection::{Steps, Written};
@@ -112,6 +113,21 @@ impl<'a> OtherSets<'a> {
         };
         self.standings.insert(set.to_owned(), standing.clone());
         Ok(standing)
+    }
+
+    /// Returns a further sentence for a refusal, if this run cannot see whether the job of `set` has run.
+    pub fn caveat(&self, set: &str) -> String {
+        match self.standings.get(set) {
+            Some(Standing::Unknown(why)) => {
+                format!(". If the job of set {set} has run, this job cannot see that, because {why}")
+            }
+            _ => String::new(),
+        }
+    }
+
+    /// Returns whether the run has Targets of its own.
+    pub fn has_own_targets(&self) -> bool {
+        self.own.iter().any(|(kind, _)| *kind == "Target")
     }
 
     async fn standing_in(&self, record: &Record) -> Result<Standing, String> {

@@ -198,7 +198,8 @@ impl OtherSets<'_> {
         let outlines = solar_build::outlines(&self.checkout.top, &wanted)?;
         for ((name, stamp, document, source), outline) in all.into_iter().zip(outlines) {
             let stored = changed.get(name).and_then(Option::as_ref).unwrap_or(&stored[name]);
-            let is_rebuilt = source == Source::Built { is_pending: true };
+            let is_rebuilt = source == Source::Built { is_pending: true }
+                && self.base(stored, &stamp.set).await?.is_some();
             let mut next = match stored.spec.rollout {
                 Some(_) => {
                     self.with_content((stored, stamp), (&document, is_rebuilt), outline.as_ref()).await?

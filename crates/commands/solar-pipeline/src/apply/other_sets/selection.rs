@@ -29,8 +29,8 @@ pub(in crate::apply) type ByName = BTreeMap<(&'static str, ObjectName), Value>;
 /// The objects of these [`KINDS`] that the commit has, and the run lacks.
 #[derive(Default)]
 pub(super) struct Written {
-    /// The kinds that have a manifest or a template.
-    pub kinds: BTreeSet<&'static str>,
+    /// The kinds that have a template.
+    pub templates: BTreeSet<&'static str>,
     /// The manifests and their files, by kind and name.
     pub manifests: BTreeMap<(&'static str, String), Vec<(PathBuf, Value)>>,
 }
@@ -76,7 +76,7 @@ pub(super) fn steps_of<'a>(
 }
 
 /// Returns `manifest` as the object `name`.
-fn placed(manifest: &Value, name: &ObjectName) -> Value {
+pub(super) fn placed(manifest: &Value, name: &ObjectName) -> Value {
     let mut object = manifest.clone();
     object["metadata"]["namespace"] = (*name.namespace).into();
     object
@@ -103,7 +103,7 @@ impl OtherSets<'_> {
             }
             let text = checkout.text(file).await?.unwrap_or_default();
             let Ok(objects) = solar_input::objects(&text) else {
-                written.kinds.extend(
+                written.templates.extend(
                     KINDS.into_iter().filter(|it| spare::has_field(&spare::words(&text), ["kind", it])),
                 );
                 continue;
@@ -113,7 +113,6 @@ impl OtherSets<'_> {
                 identified(objects).filter(|(_, it)| it["metadata"]["uid"].is_null())
             {
                 if !self.own.contains(&(kind, &*name)) {
-                    written.kinds.insert(kind);
                     written.manifests.entry((kind, name)).or_default().push((file.clone(), object));
                 }
             }
@@ -123,7 +122,11 @@ impl OtherSets<'_> {
 
     /// Returns whether the commit may have an object of these [`KINDS`] that the run lacks.
     pub async fn may_select(&mut self) -> Result<bool, String> {
-        Ok(self.checkout.is_sparse().await? || !self.written().await?.kinds.is_empty())
+        if self.checkout.is_sparse().await? {
+            return Ok(true);
+        }
+        let written = self.written().await?;
+        Ok(!written.manifests.is_empty() || !written.templates.is_empty())
     }
 
     /// Returns the steps that `set` has yet to take. Without its record, they begin at the last commit of the run's own set.
@@ -141,7 +144,7 @@ impl OtherSets<'_> {
     }
 
     /// Compares HEAD with the commit `base`. Finds nothing if the checkout lacks that.
-    async fn steps(&self, base: Option<&str>) -> Result<Steps, String> {
+    pub(super) async fn steps(&self, base: Option<&str>) -> Result<Steps, String> {
         let (checkout, mut steps) = (self.checkout, Steps::new());
         let Some(base) = base else { return Ok(steps) };
         if checkout.contains(base, "HEAD").await? != Some(false) {
@@ -227,39 +230,6 @@ impl OtherSets<'_> {
             }
         }
         Ok(next)
-    }
-
-    /// Returns a file in which one of the `old` words has become one of the `new` ones since the last commit of the run's own set.
-    /// The run's own files do not count, nor do the selectors of other sets.
-    pub async fn renaming(&self, old: &[&str], new: &[&str]) -> Result<Option<String>, String> {
-        let checkout = self.checkout;
-        let Some(base) = self.own_commit.filter(|_| !old.is_empty() && !new.is_empty()) else {
-            return Ok(None);
-        };
-        if checkout.contains(base, "HEAD").await? != Some(false) {
-            return Ok(None);
-        }
-        let with =
-            async |commit, words| checkout.changed_with(base, commit, words).await.map(BTreeSet::from_iter);
-        let lost = &with(base, old).await? - &with("HEAD", old).await?;
-        let gained = &with("HEAD", new).await? - &with(base, new).await?;
-        let renamed = &(&lost & &gained) - &with("HEAD", &["targetSelector"]).await?;
-        Ok(renamed.into_iter().find(|it| !self.is_own(it)))
-    }
-
-    /// Returns the manifests of the `targets` that have changed since the last commit of the run's own set, before and after.
-    pub async fn in_git(&self, targets: BTreeSet<&ObjectName>) -> Result<[ByName; 2], String> {
-        let (steps, mut both) = (self.steps(self.own_commit).await?, [ByName::new(), ByName::new()]);
-        for name in targets {
-            if let Some((old, new)) =
-                steps_of(&steps, "Target", name).find(|(old, new)| !old.is_null() && !new.is_null())
-            {
-                for (all, manifest) in both.iter_mut().zip([old, new]) {
-                    all.insert(("Target", name.clone()), placed(manifest, name));
-                }
-            }
-        }
-        Ok(both)
     }
 }
 
