@@ -93,7 +93,7 @@ impl Pipeline {
         let objects = self.files.clone().into_iter().map(|(file, value)| solar_build::Object {
             file,
             value,
-            chart: None,
+            ..Default::default()
         });
         match apply::store(&job, Ok(objects.collect())).await? {
             ApplySuccess::Applied(number) => Ok(Which::Run(number)),

@@ -92,7 +92,7 @@ impl Commit {
         let variants: Value =
             (0..=app.variants).map(|it| (it.to_string(), it)).chain([("default".into(), 0)]).collect();
         web["metadata"]["annotations"] = json!({ SOURCE_VARIANTS_ANNOTATION: variants.to_string() });
-        let file = |value| solar_build::Object { file: "fleet.yaml".into(), value, chart: None };
+        let file = |value| solar_build::Object { file: "fleet.yaml".into(), value, ..Default::default() };
         TARGETS[..fleet.size].iter().map(target).chain([web]).map(file).collect()
     }
 }

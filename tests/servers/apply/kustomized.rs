@@ -1,6 +1,6 @@
 //! Kustomizations make the Targets of one set, and their Releases in another.
 
-use super::sets::{MIXED, SIZED, clusters, grow, rename, selector, target};
+use super::sets::{MIXED, SIZED, clusters, grow, job, rename, selector, target};
 use super::team::Team;
 
 pub fn overrides(key: &str) -> String {
@@ -83,6 +83,49 @@ fn a_new_target_waits_for_the_override_in_a_patch() {
     clusters(&team).is_refused(&["/prod neither the old nor the new values.db"]);
     team.apply("").gives(0, &["1 changed"]);
     clusters(&team).gives(0, &["1 created"]);
+}
+
+#[test]
+fn only_the_overlay_that_the_other_set_applies_counts() {
+    let Some(team) = Team::new("kustomized-overlays") else { return };
+    let overlay = |name: &str, key: &str| {
+        let patches = patches("overrides", overrides(key).trim_start_matches("overrides: "));
+        team.repository
+            .write(&format!("{name}/kustomization.yaml"), format!("{{resources: [../fleet], {patches}}}"));
+    };
+    // This account may not read the record that names the overlay.
+    let targets = || {
+        team.repository.commit("Edit");
+        team.run("apply -f clusters --prune")
+    };
+    team.release("web", "targetSelector: {}");
+    team.repository.write("fleet/kustomization.yaml", "resources: [web.yaml]\n");
+    overlay("staging", "test");
+    overlay("production", "env");
+    target(&team, "a", "env: live");
+    targets().gives(0, &["1 created"]);
+    job(&team, "production").gives(0, &["1 created"]);
+
+    overlay("staging", "lab");
+    target(&team, "a", "lab: live");
+    targets().gives(0, &["1 changed"]);
+    overlay("production", "tier");
+    target(&team, "b", "tier: live");
+    targets().is_refused(&["/b neither the old nor the new values.db"]);
+}
+
+#[test]
+fn a_label_from_kubectl_stays_in_the_next_state_of_a_target() {
+    let Some(team) = Team::new("kustomized-patched") else { return };
+    let commit = |labels: &str, db: &str| {
+        label(&team, labels);
+        team.release("web", &format!("targetSelector: {{}}, {}", overrides("gpu").replace("orders", db)));
+        team.merge()
+    };
+    commit("env: live", "orders").gives(0, &[]);
+    clusters(&team).gives(0, &[]);
+    team.kubectl("label target prod gpu=live");
+    commit("env: live, size: small", "archive").gives(0, &["1 changed"]);
 }
 
 #[test]

@@ -86,7 +86,7 @@ impl Commit {
             json_patch::merge(&mut spec, &common);
             object("Release", "fleet", name, spec)
         });
-        let file = |value| solar_build::Object { file: "fleet.yaml".into(), value, chart: None };
+        let file = |value| solar_build::Object { file: "fleet.yaml".into(), value, ..Default::default() };
         targets.chain(releases).map(file).collect()
     }
 }

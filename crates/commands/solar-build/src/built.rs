@@ -9,7 +9,7 @@ use solar_render::folder::Package;
 pub(crate) const DEFAULT_NAMESPACE: &str = "default";
 
 /// An object for the management cluster.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Object {
     /// Its file, for messages.
     pub file: String,
@@ -17,6 +17,8 @@ pub struct Object {
     pub value: Value,
     /// The chart that was built for it.
     pub chart: Option<Chart>,
+    /// The folder of the kustomization that has made it, from the root.
+    pub kustomization: Option<String>,
 }
 
 /// The chart of a Release's folder.

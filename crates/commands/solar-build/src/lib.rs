@@ -185,7 +185,10 @@ fn build_all(
     let mut listed = Vec::new();
     for fleet in &fleets {
         match fleet.objects(context) {
-            Ok(objects) => listed.extend(objects.into_iter().filter_map(|(origin, it)| read(&origin, it))),
+            Ok(objects) => {
+                let requests = objects.into_iter().filter_map(|(origin, it)| read(&origin, it));
+                listed.extend(requests.map(|it| it.listed_in(context.root.show(fleet.folder()))));
+            }
             Err(found) => errors.extend(found),
         }
     }

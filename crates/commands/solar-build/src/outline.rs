@@ -15,7 +15,7 @@ use crate::parallel::lock;
 use crate::programs::Programs;
 use crate::release::{Origin, Request};
 use crate::root::Root;
-use crate::{Access, kustomize};
+use crate::{Access, kustomize, parallel};
 
 /// How long kustomize may take for one kustomization.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -81,16 +81,14 @@ pub fn kustomizations(
 ) -> Result<Vec<Kustomization>, String> {
     let inner = |path: &Path| path.strip_prefix(top).unwrap_or(path).to_owned();
     with_context(top, cancel, |context| {
-        let build = |fleet: Fleet| {
+        let build = |fleet: &Fleet| {
             let objects =
                 fleet.objects(context).ok()?.into_iter().map(|(origin, it)| (inner(&origin.real), it));
             let inputs = inputs(context, fleet.folder()).into_iter().collect();
             Some(Kustomization { folder: inner(fleet.folder()), inputs, objects: objects.collect() })
         };
-        Fleet::outermost(context, folders.iter().map(|it| top.join(it)))
-            .into_iter()
-            .filter_map(build)
-            .collect()
+        let fleets = Fleet::outermost(context, folders.iter().map(|it| top.join(it)));
+        parallel::map(&fleets, build).into_iter().flatten().collect()
     })
 }
 

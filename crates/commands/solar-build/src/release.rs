@@ -76,6 +76,8 @@ pub(crate) struct Request {
     folder: Option<PathBuf>,
     recipe: Option<Recipe>,
     errors: Vec<String>,
+    /// See [`Object::kustomization`].
+    kustomization: Option<String>,
 }
 
 impl Request {
@@ -91,6 +93,7 @@ impl Request {
             folder: None,
             recipe: None,
             errors: Vec::new(),
+            kustomization: None,
         };
         match take_restart_on_config(&mut request.object) {
             Ok(is_set) => request.restarts_on_config = is_set,
@@ -118,6 +121,11 @@ impl Request {
             request.errors.push(why);
         }
         request
+    }
+
+    /// Notes that the object comes from the kustomization in `folder`.
+    pub fn listed_in(self, folder: String) -> Self {
+        Self { kustomization: Some(folder), ..self }
     }
 
     pub fn recipe(&self) -> Option<&Recipe> {
@@ -277,7 +285,8 @@ impl Request {
         {
             helm.remove("patches");
         }
-        let mut object = Object { file: self.file, value: self.object, chart };
+        let mut object =
+            Object { file: self.file, value: self.object, chart, kustomization: self.kustomization };
         object.set_prefix(NO_PREFIX);
         Ok(object)
     }

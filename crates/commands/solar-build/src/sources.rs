@@ -127,7 +127,7 @@ impl Sources {
             all.extend(objects.iter().map(|value| Object {
                 file: file.name(),
                 value: value.clone(),
-                chart: None,
+                ..Object::default()
             }));
         }
         Ok(all)

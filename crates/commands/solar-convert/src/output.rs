@@ -40,10 +40,8 @@ pub enum Write {
 
 impl File {
     pub(crate) fn new(path: PathBuf, comments: &[String], documents: &[Value]) -> Self {
-        let objects: Vec<_> = documents
-            .iter()
-            .map(|it| Object { file: String::new(), value: it.clone(), chart: None })
-            .collect();
+        let objects: Vec<_> =
+            documents.iter().map(|it| Object { value: it.clone(), ..Object::default() }).collect();
         let lines = comments.iter().flat_map(|it| ["# ".to_owned(), one_line(it), "\n".to_owned()]);
         Self::text(path, &(lines.collect::<String>() + &solar_build::output::stream(&objects)))
     }

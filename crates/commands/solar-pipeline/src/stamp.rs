@@ -25,6 +25,9 @@ pub struct Stamp {
     /// The pause, approvals, skips and expedite in git.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub orders: Map<String, Value>,
+    /// For the controller's kinds: the folder of the kustomization that has made it. The jobs of other sets build that, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kustomization: Option<String>,
     /// Whether the set's files lack the object, but `--prune` has spared it. Another set may then take it over without a flag.
     #[serde(default, rename = "spared", skip_serializing_if = "std::ops::Not::not")]
     pub is_spared: bool,

@@ -39,7 +39,7 @@ pub(super) fn of(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest>,
 /// Like [`of`], without a note.
 pub(super) fn pick(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest>, String> {
     let mut manifests = Vec::new();
-    for Object { file, value, chart } in objects {
+    for Object { file, value, chart, .. } in objects {
         let found = manifest(&file, value, namespace).map_err(|why| format!("{file}: {why}"))?;
         manifests.extend(found.map(|it| Manifest { chart, ..it }));
     }

@@ -37,7 +37,7 @@ pub(super) fn elsewhere(revision: &str, path: &Path, read: &Reads) -> Option<Vec
                 continue;
             }
             let values = values.into_iter().flatten().filter(|it| changed.contains(file) || is_certain(it));
-            objects.extend(values.map(|value| Object { file: file.to_owned(), value, chart: None }));
+            objects.extend(values.map(|value| Object { file: file.to_owned(), value, ..Object::default() }));
         }
     }
     let key = |it: &Value| format!("{} {}", it["kind"], it["metadata"]["name"]);

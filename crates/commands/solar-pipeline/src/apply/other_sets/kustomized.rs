@@ -1,7 +1,7 @@
 //! The objects that the kustomizations of other sets give at HEAD.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
 use serde_json::Value;
@@ -9,6 +9,7 @@ use solar_build::Kustomization;
 
 use super::{OtherSets, Since, Standing};
 use crate::apply::manifest;
+use crate::fields::{self, MANAGER};
 use crate::record::Key;
 use crate::stamp::Stamp;
 
@@ -28,6 +29,18 @@ impl Built {
     /// Returns whether this is the manifest that the set has applied.
     pub fn is_stamped(&self, stamp: &Stamp) -> bool {
         manifest::hash(&self.manifest) == stamp.manifest
+    }
+
+    /// Returns the manifest with the labels that other clients have given the `stored` object.
+    pub fn after(&self, stored: &Value) -> Value {
+        let mut next = self.manifest.clone();
+        for (key, value) in stored["metadata"]["labels"].as_object().into_iter().flatten() {
+            let owners = fields::owners(stored, &["metadata", "labels", key].map(str::to_owned));
+            if !owners.is_empty() && !owners.contains(&MANAGER) && next["metadata"]["labels"][key].is_null() {
+                next["metadata"]["labels"][key] = value.clone();
+            }
+        }
+        next
     }
 
     /// Returns whether this is the set's next manifest. Otherwise something else changes the output before the set applies it.
@@ -80,7 +93,28 @@ impl OtherSets<'_> {
         Ok(Some(folders).filter(|_| !paths.is_empty()))
     }
 
-    /// Builds the kustomizations of `set`. If its paths are unknown, it builds every kustomization that this run does not read.
+    /// Returns the kustomizations in a set's `paths`. If those are unknown, it returns every kustomization that this run does not read.
+    async fn search(&self, paths: &BTreeSet<String>) -> Result<BTreeSet<PathBuf>, String> {
+        if let Some(folders) = self.kustomizations_in(paths).await? {
+            return Ok(folders);
+        }
+        let all = self.kustomizations_in(&[".".to_owned()].into()).await?.unwrap_or_default();
+        let read =
+            self.job.origin.read.files.iter().filter_map(|it| it.strip_prefix(&self.checkout.top).ok());
+        Ok(&all - &read.filter_map(solar_build::kustomized_folder).map(Path::to_owned).collect())
+    }
+
+    /// Notes the kustomization that `stamp` names, if the checkout has it.
+    pub(super) fn note_kustomization(&mut self, stamp: &Stamp) {
+        let parts = stamp.kustomization.iter().flat_map(|it| Path::new(it).components());
+        let folder: PathBuf = parts.filter(|it| matches!(it, Component::Normal(_))).collect();
+        if stamp.kustomization.is_some() && solar_build::has_kustomization(&self.checkout.top.join(&folder)) {
+            let is_new = self.kustomizations.entry(stamp.set.clone()).or_default().insert(folder);
+            self.outputs.retain(|set, _| !is_new || *set != stamp.set);
+        }
+    }
+
+    /// Builds the kustomizations of `set`. The stamps of a pipe name none, and neither do those of an earlier release.
     pub(super) async fn built(&mut self, set: &str) -> Result<Rc<Output>, String> {
         if let Some(known) = self.outputs.get(set) {
             return Ok(known.clone());
@@ -94,15 +128,10 @@ impl OtherSets<'_> {
             Some(base) => self.since(&base).await?,
             None => Since::Unknown,
         };
-        let mut folders = match self.kustomizations_in(&paths).await? {
-            Some(folders) => folders,
-            None => self.kustomizations_in(&[".".to_owned()].into()).await?.unwrap_or_default(),
+        let folders = match self.kustomizations.get(set) {
+            Some(folders) => folders.clone(),
+            None => self.search(&paths).await?,
         };
-        let read = &self.job.origin.read.files;
-        let own = read
-            .iter()
-            .filter_map(|it| solar_build::kustomized_folder(it.strip_prefix(&self.checkout.top).ok()?));
-        folders = &folders - &own.map(Path::to_owned).collect();
         let all = solar_build::kustomizations(&self.checkout.top, &folders, self.job.cancel)?;
         let changed = if let Since::Files(files) = &changed { &files[..] } else { &[] };
         let output = Rc::new(output(all, set.split('/').next().unwrap_or_default(), changed));

@@ -9,7 +9,7 @@ mod selection;
 mod unreadable;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use solar_core::naming::object::ObjectName;
@@ -62,6 +62,8 @@ pub(super) struct OtherSets<'a> {
     steps: BTreeMap<String, Rc<Steps>>,
     /// By set.
     outputs: BTreeMap<String, Rc<Output>>,
+    /// The folders that the stamps of each set name.
+    kustomizations: BTreeMap<String, BTreeSet<PathBuf>>,
     written: Option<Rc<Written>>,
     /// The Releases whose next state cannot be read from the commit.
     generated: BTreeSet<ObjectName>,
@@ -72,22 +74,19 @@ pub(super) struct OtherSets<'a> {
 impl<'a> OtherSets<'a> {
     /// Returns `None` without a commit.
     pub fn new(job: &'a Job<'a>, record: &'a Record, manifests: &'a [Manifest]) -> Option<Self> {
-        let checkout = job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?;
-        let own = manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect();
-        let (standings, changes, steps, outputs, written, generated, awaited) = Default::default();
-        let own_commit = record.last_commit();
         Some(Self {
             job,
-            checkout,
-            own_commit,
-            own,
-            standings,
-            changes,
-            steps,
-            outputs,
-            written,
-            generated,
-            awaited,
+            checkout: job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?,
+            own_commit: record.last_commit(),
+            own: manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect(),
+            standings: BTreeMap::new(),
+            changes: BTreeMap::new(),
+            steps: BTreeMap::new(),
+            outputs: BTreeMap::new(),
+            kustomizations: BTreeMap::new(),
+            written: None,
+            generated: BTreeSet::new(),
+            awaited: BTreeSet::new(),
         })
     }
 

@@ -175,6 +175,9 @@ impl OtherSets<'_> {
         if others.is_empty() {
             return Ok(changed);
         }
+        for (_, stamp) in &others {
+            self.note_kustomization(stamp);
+        }
         let names: Vec<_> = others.iter().map(|(name, _)| &*name.name).collect();
         let (written, mut all) = (documents(self.checkout, &names).await?, Vec::new());
         for (name, stamp) in &others {

@@ -180,12 +180,16 @@ impl OtherSets<'_> {
     /// New Profiles and bindings are included.
     pub async fn selection(&mut self, stored: &ByName) -> Result<ByName, String> {
         let (mut next, mut used) = (ByName::new(), BTreeSet::new());
-        for (key @ (kind, name), before) in stored {
-            let Some(stamp) = Stamp::of(before).filter(|it| self.is_other(it)) else { continue };
+        let stamped = stored.iter().filter_map(|(key, it)| Some((key, it, Stamp::of(it)?)));
+        let others: Vec<_> = stamped.filter(|(.., stamp)| self.is_other(stamp)).collect();
+        for (.., stamp) in &others {
+            self.note_kustomization(stamp);
+        }
+        for (key @ (kind, name), before, stamp) in others {
             let (steps, output) = (self.steps_for(&stamp.set).await?, self.built(&stamp.set).await?);
             if let Some(built) = output.get(&stamp.key).filter(|it| it.is_next(&stamp)) {
                 if !built.is_stamped(&stamp) {
-                    next.insert(key.clone(), built.manifest.clone());
+                    next.insert(key.clone(), built.after(before));
                     self.awaited.insert(stamp.set.clone());
                 }
                 used.insert((stamp.set, built.folder.clone()));

@@ -88,6 +88,7 @@ pub(super) fn decide(
         manifest: manifest.hash(),
         spec: stamp::hashes(key, git),
         orders: if is_release { orders::of(git) } else { Orders::new() },
+        kustomization: key.own_kind().and(manifest.object.kustomization.clone()),
         is_spared: false,
     };
     let mut applied = marked(manifest, set, &new);

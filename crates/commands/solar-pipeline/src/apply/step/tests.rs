@@ -17,7 +17,7 @@ fn manifest(spec: &str) -> Manifest {
     Manifest {
         key,
         resource: Default::default(),
-        object: Object { file: "web.yaml".into(), value, chart: None },
+        object: Object { file: "web.yaml".into(), value, ..Object::default() },
     }
 }
 
