@@ -43,7 +43,7 @@ impl Built {
         next
     }
 
-    /// Returns whether this is the set's next manifest. Otherwise something else changes the output before the set applies it.
+    /// Returns whether the set applies this manifest as it is. If not, a script may change the output first.
     pub fn is_next(&self, stamp: &Stamp) -> bool {
         self.is_pending || self.is_stamped(stamp)
     }
@@ -114,7 +114,7 @@ impl OtherSets<'_> {
         }
     }
 
-    /// Builds the kustomizations of `set`. The stamps of a pipe name none, and neither do those of an earlier release.
+    /// Builds the kustomizations of `set`. If its stamps name none, it searches the checkout.
     pub(super) async fn built(&mut self, set: &str) -> Result<Rc<Output>, String> {
         if let Some(known) = self.outputs.get(set) {
             return Ok(known.clone());

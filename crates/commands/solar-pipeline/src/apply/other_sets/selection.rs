@@ -88,7 +88,7 @@ impl OtherSets<'_> {
         Ok(all.filter(|((kind, name, _), _)| !self.own.contains(&(*kind, &**name))).collect())
     }
 
-    /// Searches the disk if that has all files, because a partial clone would download those of the commit.
+    /// Returns the manifests and templates of other sets. It searches the disk if possible, so that a partial clone downloads nothing.
     pub(super) async fn written(&mut self) -> Result<Rc<Written>, String> {
         if let Some(known) = &self.written {
             return Ok(known.clone());
