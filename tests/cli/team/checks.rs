@@ -221,6 +221,7 @@ fn the_query_of_the_manual_needs_requests_without_errors(scene: &Scene) {
     ask("http_requests_total < 1").says("without `bool`").exits(1);
     ask("sum(").says("refuses --query").exits(1);
     ask("0 / rate(http_requests_total[1m])").says("returns NaN");
+    ask("sum(http_requests_total + 1) / sum(http_requests_total + 1)").says("Give --below").exits(1);
     let job = Job::start(scene, &flags).says("returns NaN");
     phase.store(1, Ordering::SeqCst);
     job.exits(0);

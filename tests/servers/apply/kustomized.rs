@@ -162,8 +162,52 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_in_a_kustomization()
         team.merge()
     };
     commit("env: live", "env").gives(0, &["1 created"]);
-    commit("tier: live", "tier").is_refused(&["moves to a label", "clusters/kustomization.yaml"]);
+    commit("tier: live", "tier").is_refused(&["also changes clusters/kustomization.yaml"]);
     commit("env: live, tier: live", "tier").is_refused(&["one commit for each step"]);
     commit("env: live, tier: live", "env").gives(0, &[]);
+    team.repository.write("ci.yaml", "labels: tier\n");
     commit("env: live, tier: live", "tier").gives(0, &["1 changed"]);
+}
+
+#[test]
+fn new_userdata_does_not_come_with_the_patches_that_go_into_a_chart() {
+    let Some(team) = Team::new("kustomized-patches") else { return };
+    let patches = |db: &str| {
+        let patch = format!("\"[{{op: add, path: /data/db, value: {db}}}]\"");
+        let helm = format!("{{patches: [{{target: {{kind: ConfigMap}}, patch: {patch}}}]}}");
+        self::patch(&team, "helm", &helm);
+    };
+    team.repository
+        .write("shop/db.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\ndata: {db: test}\n");
+    team.write("Release", "web", &format!("chart: {{url: 'file://../shop'}}, {SIZED}, rollout: {{}}"));
+    patches("orders");
+    grow(&team, "small");
+    clusters(&team).gives(0, &[]);
+    team.apply(&team.push_flags()).gives(0, &[]);
+
+    grow(&team, "medium");
+    clusters(&team).gives(0, &["1 changed"]);
+    patches("archive");
+    grow(&team, "large");
+    clusters(&team).is_refused(&[MIXED]);
+}
+
+#[test]
+fn a_new_target_waits_while_the_kustomization_of_its_release_fails() {
+    let Some(team) = Team::new("kustomized-broken") else { return };
+    target(&team, "test", "");
+    team.release("web", "targetSelector: {}");
+    patch(&team, "overrides", "[]");
+    team.merge().gives(0, &[]);
+    clusters(&team).gives(0, &[]);
+
+    target(&team, "prod", "env: live");
+    team.repository
+        .write("fleet/kustomization.yaml", "{resources: [web.yaml], patches: [{path: forgotten.yaml}]}");
+    team.repository.commit("Add a site");
+    clusters(&team).is_refused(&[
+        "would be installed on",
+        "cannot build its kustomization",
+        "forgotten.yaml",
+    ]);
 }

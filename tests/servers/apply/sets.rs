@@ -189,6 +189,28 @@ fn new_userdata_does_not_come_with_new_files_of_a_chart() {
 }
 
 #[test]
+fn new_userdata_does_not_come_with_a_new_dependency_of_a_chart() {
+    let Some(team) = Team::new("sets-dependency") else { return };
+    let library = |db: &str| {
+        let text = format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: shop}}\ndata: {{db: {db}}}\n");
+        team.repository.write("common/templates/db.yaml", text);
+    };
+    let dependencies = "dependencies: [{name: common, version: 1.0.0, repository: 'file://../common'}]";
+    team.repository.write("common/Chart.yaml", "{apiVersion: v2, name: common, version: 1.0.0}");
+    team.repository
+        .write("shop/Chart.yaml", format!("{{apiVersion: v2, name: shop, version: 1.0.0, {dependencies}}}"));
+    team.write("Release", "shop", &format!("chart: {{url: 'file://../shop'}}, {SIZED}, rollout: {{}}"));
+    library("orders");
+    grow(&team, "small");
+    clusters(&team).gives(0, &[]);
+    team.apply(&team.push_flags()).gives(0, &[]);
+
+    library("archive");
+    grow(&team, "large");
+    clusters(&team).is_refused(&[MIXED]);
+}
+
+#[test]
 fn a_selector_waits_for_the_label_of_an_earlier_commit() {
     let Some(team) = Team::new("sets-late") else { return };
     target(&team, "prod", "env: live");
@@ -266,7 +288,7 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("env: live", "env");
     team.apply("").gives(0, &["2 created"]);
     commit("tier: live", "tier");
-    team.apply("").is_refused(&["platform/prod neither the old nor the new values.db"]);
+    team.apply("").is_refused(&["also changes Target prod"]);
     commit("env: live, tier: live", "tier");
     team.apply("").is_refused(&["one commit for each step"]);
     team.apply("--allow-mixed-state").gives(0, &["1 changed"]);
@@ -275,6 +297,10 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("tier: live, zone: live", "tier");
     commit("tier: live, zone: live", "zone");
     team.apply("").gives(0, &["1 changed"]);
+
+    team.release("api", &format!("targetSelector: {{}}, {}", super::kustomized::overrides("gpu")));
+    commit("tier: live, zone: live, gpu: live", "zone");
+    team.apply("").is_refused(&["/api gives to which Targets"]);
 }
 
 #[test]

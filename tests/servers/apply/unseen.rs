@@ -3,7 +3,7 @@
 use kube_embedded::{Fault, FaultPlan, FaultRule};
 
 use super::kustomized::overrides;
-use super::sets::{clusters, job, selector, target};
+use super::sets::{SIZED, clusters, grow, job, selector, target};
 use super::team::{Ended, TARGET, Team, manifest};
 
 const HALF: &str = "may be half of a change";
@@ -68,6 +68,61 @@ fn the_record_shows_that_a_script_without_a_template_has_yet_to_run() {
     commit("env").gives(0, &["1 created"]);
     targets(&team, "env: live").gives(0, &["1 created"]);
     commit("tier").is_refused(&["a different values.db", HALF]);
+    // Without the record, the stamp names the repository.
+    team.apply("").is_refused(&["a different values.db", HALF, "may not get ConfigMap"]);
+}
+
+#[test]
+fn a_target_waits_for_the_job_of_a_generated_release() {
+    let Some(team) = Team::new("unseen-site") else { return };
+    let releases = |more: &str| {
+        let spec = format!("componentVersionRef: {{name: app}}, {SIZED}, {more}");
+        generated(&team, "fleet", &manifest("Release", "web", &spec))
+    };
+    grow(&team, "small");
+    clusters(&team).gives(0, &["1 created"]);
+    releases("").gives(0, &["1 created"]);
+    target(&team, "test", "");
+    grow(&team, "medium");
+    clusters(&team).gives(0, &["1 created, 1 changed"]);
+
+    team.repository.write("input.txt", "An override for production");
+    target(&team, "test", "zone: a");
+    team.repository.commit("Add a label that changes nothing");
+    clusters(&team).gives(0, &["1 changed"]);
+    target(&team, "prod", "env: live");
+    grow(&team, "large");
+    clusters(&team).is_refused(&["would be installed on", "/edge a different values.size", HALF]);
+    releases(&overrides("env")).gives(0, &["1 changed"]);
+    clusters(&team).gives(0, &["1 created, 1 changed"]);
+}
+
+#[test]
+fn another_repository_without_a_remote_holds_back_no_target() {
+    let Some(team) = Team::new("unseen-remote") else { return };
+    team.repository.git(&["remote", "remove", "origin"]);
+    team.release("web", "targetSelector: {}");
+    team.merge().gives(0, &["1 created"]);
+
+    std::fs::remove_dir_all(team.repository.root.join(".git")).unwrap();
+    team.remove("web");
+    team.repository.git(&["init", "--quiet"]);
+    target(&team, "prod", "");
+    team.repository.commit("Start another repository");
+    clusters(&team).gives(0, &["1 created"]);
+}
+
+#[test]
+fn a_generated_selector_is_not_renamed_with_targets_that_the_account_cannot_read() {
+    let Some(team) = Team::new("unseen-blind") else { return };
+    let commit = |key: &str| {
+        template(&team, "Target", key);
+        team.repository.write(".gitignore", "/fleet/\n");
+        team.release("web", &selector(key));
+        team.merge()
+    };
+    commit("env").gives(0, &["1 created"]);
+    commit("tier").is_refused(&["also changes input.txt"]);
 }
 
 #[test]

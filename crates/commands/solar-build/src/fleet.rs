@@ -26,8 +26,7 @@ pub(crate) struct Fleet {
 pub(crate) fn find(context: &Context<'_>, files: &[Candidate<'_>]) -> Vec<Fleet> {
     let by_folder: BTreeMap<_, _> =
         files.iter().filter(|it| it.is_kustomization()).map(|it| (&it.folder, it)).collect();
-    let all =
-        by_folder.keys().map(|&folder| Fleet { folder: folder.clone(), inputs: Inputs::of(context, folder) });
+    let all = by_folder.keys().map(|folder| Fleet::new(context, folder));
     let mut found: Vec<_> = all.filter(|it| it.inputs.has_own_kinds).collect();
     let is_part = |own: &&Fleet| {
         let mut others = found.iter().filter(|it| it.folder != own.folder);
@@ -51,14 +50,8 @@ pub(crate) fn check_unused(context: &Context<'_>, folder: &Path) -> Result<(), S
 }
 
 impl Fleet {
-    /// Returns the kustomizations in the `folders` that have objects of the controller's kinds, and that none of the others lists.
-    pub fn outermost(context: &Context<'_>, folders: impl Iterator<Item = PathBuf>) -> Vec<Self> {
-        let all = folders.map(|folder| Self { inputs: Inputs::of(context, &folder), folder });
-        let mut found: Vec<_> = all.filter(|it| it.inputs.has_own_kinds).collect();
-        let parts = found.iter().flat_map(|own| own.inputs.paths.iter().filter(|it| **it != own.folder));
-        let parts: BTreeSet<_> = parts.cloned().collect();
-        found.retain(|it| !parts.contains(&it.folder));
-        found
+    pub fn new(context: &Context<'_>, folder: &Path) -> Self {
+        Self { inputs: Inputs::of(context, folder), folder: folder.to_owned() }
     }
 
     pub fn folder(&self) -> &Path {

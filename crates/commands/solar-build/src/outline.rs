@@ -15,7 +15,7 @@ use crate::parallel::lock;
 use crate::programs::Programs;
 use crate::release::{Origin, Request};
 use crate::root::Root;
-use crate::{Access, kustomize, parallel};
+use crate::{Access, helm, kustomize, parallel};
 
 /// How long kustomize may take for one kustomization.
 const TIMEOUT: Duration = Duration::from_mins(1);
@@ -44,13 +44,6 @@ pub struct Outline {
     pub chart: BTreeSet<PathBuf>,
 }
 
-impl Outline {
-    /// Returns whether `file`, which is relative to the top of the checkout, may go into its chart.
-    pub fn has_in_chart(&self, file: &Path) -> bool {
-        file.ancestors().any(|it| self.chart.contains(it))
-    }
-}
-
 fn with_context<T: Send>(
     top: &Path,
     cancel: &CancellationToken,
@@ -73,22 +66,27 @@ pub fn outlines(top: &Path, releases: &[(&Path, &Value)]) -> Result<Vec<Option<O
     })
 }
 
-/// Builds the outermost kustomizations in the `folders` that have objects of the controller's kinds. It leaves out any that fail.
+/// Builds the kustomizations in the `folders`, or says why one of them fails.
 pub fn kustomizations(
     top: &Path,
     folders: &BTreeSet<PathBuf>,
     cancel: &CancellationToken,
-) -> Result<Vec<Kustomization>, String> {
-    let inner = |path: &Path| path.strip_prefix(top).unwrap_or(path).to_owned();
+) -> Result<Vec<Result<Kustomization, String>>, String> {
     with_context(top, cancel, |context| {
-        let build = |fleet: &Fleet| {
-            let objects =
-                fleet.objects(context).ok()?.into_iter().map(|(origin, it)| (inner(&origin.real), it));
-            let inputs = inputs(context, fleet.folder()).into_iter().collect();
-            Some(Kustomization { folder: inner(fleet.folder()), inputs, objects: objects.collect() })
-        };
-        let fleets = Fleet::outermost(context, folders.iter().map(|it| top.join(it)));
-        parallel::map(&fleets, build).into_iter().flatten().collect()
+        parallel::map(&Vec::from_iter(folders), |&folder| {
+            let real = top.join(folder);
+            let objects = Fleet::new(context, &real).objects(context).map_err(|errors| errors.join("; "))?;
+            let placed = |(Origin { real, .. }, it)| (real.strip_prefix(top).unwrap_or(&real).to_owned(), it);
+            let objects = objects.into_iter().map(placed).collect();
+            Ok(Kustomization { folder: folder.clone(), inputs: inputs(context, &real), objects })
+        })
+    })
+}
+
+/// Returns the [inputs](Kustomization::inputs) of the kustomization in each of the `folders`, without building it.
+pub fn kustomization_inputs(top: &Path, folders: &[&Path]) -> Result<Vec<BTreeSet<PathBuf>>, String> {
+    with_context(top, &CancellationToken::new(), |context| {
+        parallel::map(folders, |folder| inputs(context, &top.join(folder)))
     })
 }
 
@@ -108,14 +106,31 @@ fn read(context: &Context<'_>, finder: &mut Finder<'_>, file: &Path, release: &V
 
 fn chart_paths(context: &Context<'_>, Recipe { folder, objects, .. }: &Recipe) -> BTreeSet<PathBuf> {
     let variants = objects.iter().flat_map(|it| &it.variants).flat_map(BTreeMap::values);
-    variants.chain([folder]).flat_map(|it| inputs(context, it)).collect()
+    let (mut waiting, mut paths): (Vec<_>, _) =
+        (variants.chain([folder]).cloned().collect(), BTreeSet::new());
+    while let Some(folder) = waiting.pop() {
+        if objects.is_some() && kustomize::has_kustomization(&folder) {
+            paths.extend(inputs(context, &folder));
+        } else if inner(context, &folder).is_some_and(|it| paths.insert(it)) {
+            // A link may lead out of the folder.
+            let entries = context.root.files(&folder, true).unwrap_or_default();
+            let linked = entries.iter().filter(|it| !it.real.starts_with(&folder));
+            paths.extend(linked.filter_map(|it| inner(context, &it.real)));
+            waiting.extend(helm::local_dependencies(context, &folder, &entries));
+        }
+    }
+    paths
 }
 
-/// Returns the files that the kustomization in `folder` reads, or else that folder. The results are relative to the root.
-fn inputs(context: &Context<'_>, folder: &Path) -> Vec<PathBuf> {
+/// Returns the files that the kustomization in `folder` reads, relative to the root.
+fn inputs(context: &Context<'_>, folder: &Path) -> BTreeSet<PathBuf> {
     let mut paths = kustomize::Inputs::of(context, folder).paths;
     paths.insert(folder.to_owned());
     let files =
         paths.into_iter().map(|it| kustomize::file_in(&it).map_or_else(|| it.clone(), |name| it.join(name)));
-    files.filter_map(|it| Some(it.strip_prefix(context.root.path()).ok()?.to_owned())).collect()
+    files.filter_map(|it| inner(context, &it)).collect()
+}
+
+fn inner(context: &Context<'_>, path: &Path) -> Option<PathBuf> {
+    Some(path.strip_prefix(context.root.path()).ok()?.to_owned())
 }

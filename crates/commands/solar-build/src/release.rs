@@ -28,7 +28,8 @@ const OF_FOLDERS: [&str; 3] = ["variants", "variableSyntax", "ignoreFiles"];
 /// Any Release may have this field, because a file of defaults sets it for all. It only changes a chart of manifests.
 const RESTART_ON_CONFIG: &str = "restartOnConfig";
 
-fn names_folder(spec: &Value) -> bool {
+/// Returns whether the `spec` of a Release takes its chart from a folder.
+pub fn names_folder(spec: &Value) -> bool {
     spec["chart"]["url"].as_str().is_some_and(|url| url.starts_with("file:"))
 }
 

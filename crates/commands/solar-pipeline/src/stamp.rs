@@ -28,6 +28,10 @@ pub struct Stamp {
     /// For the controller's kinds: the folder of the kustomization that has made it. The jobs of other sets build that, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kustomization: Option<String>,
+    /// For the controller's kinds, if it comes from a pipe or from a file that its commit lacks: the repository, which is empty
+    /// without a remote. The jobs of other sets cannot read the next state of such an object.
+    #[serde(default, rename = "generatedIn", skip_serializing_if = "Option::is_none")]
+    pub generated_in: Option<String>,
     /// Whether the set's files lack the object, but `--prune` has spared it. Another set may then take it over without a flag.
     #[serde(default, rename = "spared", skip_serializing_if = "std::ops::Not::not")]
     pub is_spared: bool,

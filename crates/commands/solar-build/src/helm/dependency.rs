@@ -94,6 +94,11 @@ impl Dependency {
         }
     }
 
+    /// Returns the folder that it names, relative to the chart.
+    pub fn folder(&self) -> Option<&str> {
+        self.repository.strip_prefix("file://")
+    }
+
     fn range(&self) -> Result<Range, String> {
         Range::parse(if self.version.is_empty() { ">=0.0.0-0" } else { &self.version })
     }
@@ -116,7 +121,7 @@ impl Dependency {
     /// Returns whether the file `path` of the chart is an archive of this dependency's folder, which may be outdated.
     pub fn is_built_anew(&self, path: &Path) -> bool {
         let archive = path.to_str().and_then(|it| it.strip_prefix("charts/"));
-        self.repository.starts_with("file://") && archive.is_some_and(|it| self.version_in(it).is_some())
+        self.folder().is_some() && archive.is_some_and(|it| self.version_in(it).is_some())
     }
 
     /// `committed` has the paths in the chart's folder `charts` that git does not ignore.
@@ -135,7 +140,7 @@ impl Dependency {
                 self.version
             ));
         }
-        if let Some(path) = self.repository.strip_prefix("file://") {
+        if let Some(path) = self.folder() {
             return Ok(Supply::Local(path));
         }
         let exact = range.is_exact().then(|| self.version.trim().trim_start_matches(['=', ' ']));

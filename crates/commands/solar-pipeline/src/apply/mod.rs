@@ -264,6 +264,7 @@ impl Job<'_> {
                 self.origin.annotate(&mut object.value);
             }
         }
+        self.origin.mark_generated(&mut manifests).await?;
         Ok((manifests, survey))
     }
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 use solar_build::Reads;
 use solar_core::rollout::source::DIRTY;
 
-use super::manifest::COMMIT;
+use super::manifest::{COMMIT, Manifest};
 use crate::fields;
 use crate::git::{self, Checkout, Edit};
 use crate::record::Run;
@@ -90,6 +90,20 @@ impl Origin {
                 None => drop(fields::remove(release, &["metadata", "annotations", key])),
             }
         }
+    }
+
+    /// Marks the `manifests` whose files the commit lacks.
+    pub(super) async fn mark_generated(&self, manifests: &mut [Manifest]) -> Result<(), String> {
+        let may_lack = self.commit.is_some() && (self.read.has_generated || self.uncommitted.is_some());
+        let Some(checkout) = self.checkout.as_ref().filter(|_| may_lack) else { return Ok(()) };
+        let committed: BTreeSet<_> = checkout.files().await?.iter().map(|it| checkout.top.join(it)).collect();
+        for Manifest { object, generated_in, .. } in manifests {
+            let start = if object.kustomization.is_some() { &checkout.top } else { Path::new(".") };
+            if !start.join(&object.file).canonicalize().is_ok_and(|it| committed.contains(&it)) {
+                *generated_in = Some(self.repository.clone().unwrap_or_default());
+            }
+        }
+        Ok(())
     }
 
     /// Returns the commit, if it has exactly these files.

@@ -121,7 +121,7 @@ impl<'a> Work<'a> {
     }
 
     /// Returns whether this run first writes the CRD or the role that the server would judge `manifest` by.
-    fn awaits_definition(&self, Manifest { key, resource, object }: &Manifest) -> bool {
+    fn awaits_definition(&self, Manifest { key, resource, object, .. }: &Manifest) -> bool {
         let (crd, role) = (format!("{}.{}", resource.plural, key.group), &object.value["roleRef"]);
         let earlier = self.items.iter().take_while(|it| it.manifest.key.own_kind().is_none());
         let mut written = earlier.filter(|it| it.step.action <= Action::Update).map(|it| &it.manifest.key);

@@ -11,7 +11,7 @@ use net_settings::proxy::ProxyRules;
 use url::Url;
 
 use super::headers::{self, Secrets};
-use super::turn::Halt;
+use super::turn::{Halt, stop};
 use super::{Bounds, REQUEST_TIMEOUT, TestResult, query, samples};
 
 /// The most bytes of a response.
@@ -20,6 +20,8 @@ const MAX_RESPONSE: usize = 4 << 20;
 /// A query. It has no `Debug`, because its address may contain a password.
 pub struct Prometheus {
     client: reqwest::Client,
+    /// Whether its samples can tell a pass from a failure.
+    is_decisive: bool,
     url: Url,
     bounds: Bounds,
     access: Access,
@@ -137,7 +139,8 @@ impl Prometheus {
         let client = builder
             .build()
             .map_err(|error| format!("cannot create a client for Prometheus: {}", cause(error)))?;
-        Ok(Self { client, url, bounds, access })
+        let is_decisive = bounds.are_given() || query::is_yes_or_no(query);
+        Ok(Self { client, is_decisive, url, bounds, access })
     }
 
     pub(super) async fn ask(&self) -> Result<TestResult, Halt> {
@@ -147,7 +150,14 @@ impl Prometheus {
             self.client.get(self.url.clone()).headers(headers).build().map_err(cause).map_err(no_answer)?;
         let secrets = secrets(&request, &self.url);
         let (status, body) = self.send(request).await.map_err(no_answer)?;
-        samples::verdict(status, &body, self.bounds, &secrets)
+        let result = samples::verdict(status, &body, self.bounds, &secrets)?;
+        if !self.is_decisive {
+            return stop(
+                "--query computes a number, so 1 may not mean success: a share is also 1 if all requests fail. Give --below or \
+                 --above, or compare it with `== bool 1`",
+            );
+        }
+        Ok(result)
     }
 
     async fn send(&self, request: reqwest::Request) -> Result<(StatusCode, String), String> {

@@ -1,13 +1,21 @@
-//! Finds the comparison whose result a PromQL query returns. Without `bool`, it drops the bad samples and keeps the values of the others.
+//! Finds out what the samples of a PromQL query mean. A comparison without `bool` drops the bad ones, and keeps the values of the others.
 //!
 //! This is no parser: the server judges the syntax, and other servers have their own additions to it.
 
 /// The functions that return the values of their argument, or a summary of them, and so hide what a comparison has dropped.
 const SUMMARIES: [&str; 9] = ["min", "max", "avg", "sum", "scalar", "sort", "sort_desc", "topk", "bottomk"];
-/// The functions that add up samples. Their value 1 does not mean success.
-const TOTALS: [&str; 6] = ["sum", "count", "count_values", "group", "sum_over_time", "count_over_time"];
-/// The functions that count events. Their value 1 does not mean success either.
-const RATES: [&str; 7] = ["increase", "changes", "resets", "rate", "irate", "delta", "idelta"];
+/// The functions that return 1 for samples of 1 and 0 only if all of them are 1.
+const CONJUNCTIONS: [&str; 9] = [
+    "min",
+    "avg",
+    "min_over_time",
+    "avg_over_time",
+    "last_over_time",
+    "scalar",
+    "vector",
+    "sort",
+    "sort_desc",
+];
 const ABSENCES: [&str; 2] = ["absent", "absent_over_time"];
 const COMPARISONS: [&str; 6] = ["==", "!=", "<=", ">=", "<", ">"];
 /// The most parentheses that are looked into.
@@ -94,34 +102,40 @@ fn argument<'a>(tokens: &[Token<'a>], is_wanted: Filter) -> Option<&'a str> {
 
 /// Returns the operands that give the samples of an expression their values. Each argument of a function counts as an operand.
 fn operands<'a, 'b>(tokens: &'b [Token<'a>]) -> impl Iterator<Item = &'b [Token<'a>]> {
-    tokens.split(|it| it.is(&["or", ","])).map(|mut side| {
-        while let [modifier, Token::Group(_), rest @ ..] = side
-            && modifier.is(&["on", "ignoring"])
-        {
-            side = rest;
-        }
-        // The right side of these only selects among the samples of the left one.
-        side.split(|it| it.is(&["and", "unless"])).next().unwrap_or_default()
-    })
+    // The right side of `and` and `unless` only selects among the samples of the left one.
+    let left =
+        |side: &'b [_]| side.split(|it: &Token<'_>| it.is(&["and", "unless"])).next().unwrap_or_default();
+    tokens.split(|it| it.is(&["or", ","])).map(without_modifiers).map(left)
 }
 
-/// Returns the name of a function that `is_amount`, and whose result `text` returns.
-fn amount(text: &str, is_amount: Filter, depth: usize) -> Option<&str> {
-    let tokens = tokens(text);
-    let measurements = operands(&tokens).filter(|it| !it.iter().any(|it| it.is(&COMPARISONS)));
-    measurements.flat_map(|it| it.split(|it| it.is(&["+", "-"]))).find_map(|term| {
-        // A share of totals is 1 if all Pods are ready, but a share of rates is also 1 if all requests fail.
-        let (values, is_amount): (_, Filter) = match term.iter().position(|it| it.is(&["/"])) {
-            Some(at) => (&term[..at], |it| it.is(&RATES)),
-            None => (term, is_amount),
-        };
-        match values {
-            [Token::Word(name), ..] if argument(values, is_amount).is_some() => Some(*name),
-            _ if depth == MAX_DEPTH => None,
-            [Token::Group(inner)] => amount(inner, is_amount, depth + 1),
-            _ => amount(argument(values, |it| !it.is(&ABSENCES))?, is_amount, depth + 1),
-        }
-    })
+/// Returns the right side of an operator without the words that say how its labels match.
+fn without_modifiers<'a, 'b>(mut side: &'b [Token<'a>]) -> &'b [Token<'a>] {
+    while let [modifier, Token::Group(_), rest @ ..] = side
+        && modifier.is(&["on", "ignoring", "group_left", "group_right"])
+    {
+        side = rest;
+    }
+    side
+}
+
+/// Returns whether 1 means yes and 0 means no for `query`. A share, for example, is also 1 if all requests fail.
+pub(super) fn is_yes_or_no(query: &str) -> bool {
+    answers(query, 0)
+}
+
+fn answers(text: &str, depth: usize) -> bool {
+    let is_plain = |it: &Token<'_>| matches!(it, Token::Word(_)) && !it.is(&["+", "-", "/", "%", "^"]);
+    let factor = |tokens: &[Token<'_>]| match tokens {
+        [Token::Group(inner)] => answers(inner, depth + 1),
+        _ if tokens.iter().all(is_plain) || argument(tokens, |it| it.is(&ABSENCES)).is_some() => true,
+        _ => argument(tokens, |it| it.is(&CONJUNCTIONS)).is_some_and(|it| answers(it, depth + 1)),
+    };
+    depth < MAX_DEPTH
+        && operands(&tokens(text)).all(|values| {
+            values.iter().any(|it| it.is(&COMPARISONS))
+                || values.starts_with(&[Token::Word("1"), Token::Word("-")])
+                || values.split(|it| it.is(&["*"])).map(without_modifiers).all(factor)
+        })
 }
 
 /// Returns the comparisons whose results are the samples of `text`, each with whether it has `bool`. It looks into the calls of the
@@ -169,12 +183,7 @@ pub(super) fn validate(query: &str, has_bounds: bool) -> Result<(), String> {
              Within `count`, keep the comparison, and add a bound"
         ));
     }
-    amount(query, |it| it.is(&TOTALS) || it.is(&RATES), 0).map_or(Ok(()), |function| {
-        Err(format!(
-            "--query returns the result of `{function}`, so 1 does not prove that all is well: give \
-             --below or --above"
-        ))
-    })
+    Ok(())
 }
 
 #[cfg(test)]
@@ -183,7 +192,7 @@ mod tests {
 
     #[test]
     fn a_comparison_that_decides_the_samples_needs_bool_and_excludes_bounds() {
-        // Whether it is accepted without bounds, and with them.
+        // Whether it can give a result without bounds, and with them.
         let (measures, filters, compares) = ([true, true], [false, false], [true, false]);
         let counts = [false, true];
         for (query, expected) in [
@@ -213,7 +222,7 @@ mod tests {
             ("a < bool 1 and on () requests > 10", compares),
             ("min(ready == 1)", filters),
             ("topk(1, ready == 1)", filters),
-            ("topk(1, errors)", measures),
+            ("topk(1, errors)", counts),
             ("max by (pod) (errors < 1)", filters),
             ("sum(errors < 1) without (pod)", filters),
             ("min(ready == bool 1)", measures),
@@ -234,13 +243,25 @@ mod tests {
             ("count(a) - sum(b)", counts),
             ("(sum(rate(errors[5m])) or vector(0)) / sum(rate(requests[5m]))", counts),
             ("sum(a) + count(b) < bool 1", compares),
-            ("sum(ready) / count(ready)", measures),
+            ("sum(ready) / count(ready)", counts),
+            ("sum(errors) / sum(requests)", counts),
+            ("errors / requests", counts),
+            ("100 * sum(rate(errors[5m])) / sum(rate(requests[5m]))", counts),
+            ("max(ready)", counts),
+            ("max(errors < bool 1)", counts),
+            ("max_over_time(ready[5m])", counts),
+            ("(a < bool 1) + (b < bool 1)", counts),
+            ("min(min_over_time(ready[5m] offset 1m)) by (zone)", measures),
+            ("ready * on (pod) group_left (zone) info", measures),
+            ("1 - max(errors > bool 0)", measures),
+            ("vector(1)", measures),
+            ("1", measures),
             ("sum(ready) == bool count(ready)", compares),
             ("min(ready) and on () sum(requests)", measures),
             ("absent(sum(errors))", measures),
-            ("max by (pod) (ready)", measures),
+            ("max by (pod) (ready)", counts),
             ("rate", measures),
-            ("errors / (requests > 0)", measures),
+            ("errors / (requests > 0)", counts),
             ("(a < bool 1) * (b < bool 1)", measures),
             ("latency and requests > 10", measures),
             ("avg(latency and requests > 10)", measures),
@@ -250,7 +271,9 @@ mod tests {
             (") \"", measures),
         ] {
             assert_eq!(
-                [false, true].map(|has_bounds| validate(query, has_bounds).is_ok()),
+                [false, true]
+                    .map(|has_bounds| validate(query, has_bounds).is_ok()
+                        && (has_bounds || is_yes_or_no(query))),
                 expected,
                 "{query}"
             );

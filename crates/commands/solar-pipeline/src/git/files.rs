@@ -118,9 +118,9 @@ impl Checkout {
         Ok(setting.as_deref() == Some("true"))
     }
 
-    /// Returns the files of HEAD in `path`. Both are paths from the top.
-    pub(crate) async fn files_in(&self, path: &str) -> Result<Vec<String>, String> {
-        let list = ["--literal-pathspecs", "ls-tree", "-r", "-z", "--name-only", "HEAD", "--", path];
+    /// Returns the files of HEAD, from the top.
+    pub(crate) async fn files(&self) -> Result<Vec<String>, String> {
+        let list = ["ls-tree", "-r", "-z", "--name-only", "HEAD"];
         let listed = self.ask(async |git| git.ask(&list).await).await?.unwrap_or_default();
         Ok(listed.split_terminator('\0').map(str::to_owned).collect())
     }

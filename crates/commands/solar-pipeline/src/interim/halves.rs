@@ -26,7 +26,7 @@ pub(super) enum Detour {
     Values(BTreeSet<String>),
     /// It is in the wrong stage.
     Stage,
-    /// It loses these values of its own.
+    /// These values of its own change.
     Lost(BTreeSet<String>),
     /// It is installed without the overrides for these values.
     Lacking(BTreeSet<String>),

@@ -1,4 +1,4 @@
-//! What an edit takes from Targets. That may be half of a rename, if the other half of the commit is unknown.
+//! What an edit must not do to Targets while the other half of the commit is unknown.
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,15 @@ use solar_core::targets::CachedTarget;
 
 use super::halves::{Detour, Pair, describe};
 use super::{Facts, Recipe, by_path, differing};
+
+/// What is refused for one Target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Care {
+    /// Releases go first, and pass their stages. So their job only waits if it takes something, which may be half of a rename.
+    Losses,
+    /// Targets go second, and change at once. So what they run stays as it is.
+    AnyChange,
+}
 
 /// The selectors of a Release that depend on labels which the Targets may have yet to get.
 pub struct Unmet {
@@ -71,7 +80,23 @@ fn own<'a>(
     layers.flat_map(|(values, selector)| by_path(values).into_keys().map(move |it| (it, selector))).collect()
 }
 
-/// Returns what a Target loses. The `pairs` are the Target and its Release before and after an edit.
+/// Returns what changes for a Target. The `pairs` are the Target and its Release before and after an edit.
+pub(super) fn change(name: &ObjectName, pairs: [Pair<'_>; 2]) -> Option<Detour> {
+    let (before, after) = match pairs {
+        [Some(before), Some(after)] => (before, after),
+        [Some(_), None] => return Some(Detour::Removed),
+        [None, after] => return after.map(|_| Detour::Installed),
+    };
+    if before.0.stage(before.1) != after.0.stage(after.1) {
+        return Some(Detour::Stage);
+    }
+    // A Target that lacks a required value is held, and keeps what it runs.
+    let paths =
+        differing(&before.0.values(name, before.1).unwrap_or_default(), &after.0.values(name, after.1)?);
+    (!paths.is_empty()).then_some(Detour::Lost(paths))
+}
+
+/// Returns what an unchanged Target loses.
 pub(super) fn loss(name: &ObjectName, pairs: [Pair<'_>; 2], unmet: &Unmet) -> Option<Detour> {
     let (before, after) = match pairs {
         [Some(before), Some(after)] => (before, after),
@@ -81,7 +106,7 @@ pub(super) fn loss(name: &ObjectName, pairs: [Pair<'_>; 2], unmet: &Unmet) -> Op
         [None, Some(_)] => return (!unmet.paths.is_empty()).then(|| Detour::Lacking(unmet.paths.clone())),
     };
     let stages = before.0.stage(before.1).zip(after.0.stage(after.1));
-    if before.1.is_like(&after.1) && stages.is_some_and(|(old, new)| old != new) {
+    if stages.is_some_and(|(old, new)| old != new) {
         return Some(Detour::Stage);
     }
     // A Target that lacks a required value is held, and keeps what it runs.
@@ -100,19 +125,24 @@ pub(super) fn loss(name: &ObjectName, pairs: [Pair<'_>; 2], unmet: &Unmet) -> Op
     (!paths.is_empty()).then_some(Detour::Lost(paths))
 }
 
-/// Returns a clause for each group of `targets` that lose the Release `name`, or a value of their own. The `releases` and the facts
-/// are those before and after an edit. An unbound Target has no facts.
+/// Returns a clause for each group of `targets` with a change of the Release `name` that their [`Care`] refuses.
+/// The `releases` and the facts are those before and after an edit. An unbound Target has no facts.
 pub fn losses<'a>(
     name: &ObjectName,
     releases: [&Release; 2],
     unmet: &Unmet,
-    targets: impl Iterator<Item = (&'a ObjectName, [Option<Facts<'a>>; 2])>,
+    targets: impl Iterator<Item = (&'a ObjectName, [Option<Facts<'a>>; 2], Care)>,
 ) -> Vec<String> {
     let (recipes, is_same) = (releases.map(Recipe::of_release), std::ptr::eq(releases[0], releases[1]));
     let edited =
-        targets.filter(|(_, [old, new])| !is_same || !old.zip(*new).is_some_and(|it| it.0.is_like(&it.1)));
-    let found = edited.filter_map(|(target, facts)| {
-        Some((target, loss(name, [0, 1].map(|at| Some((&recipes[at], facts[at]?))), unmet)?))
+        targets.filter(|(_, [old, new], _)| !is_same || !old.zip(*new).is_some_and(|it| it.0.is_like(&it.1)));
+    let found = edited.filter_map(|(target, facts, care)| {
+        let pairs = [0, 1].map(|at| Some((&recipes[at], facts[at]?)));
+        let found = match care {
+            Care::Losses => loss(name, pairs, unmet),
+            Care::AnyChange => change(name, pairs),
+        };
+        Some((target, found?))
     });
     describe(name, found)
 }

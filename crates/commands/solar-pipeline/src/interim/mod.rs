@@ -23,7 +23,7 @@ use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Settings, flatten};
 
 pub use self::halves::{Moment, detours};
-pub use self::losses::{Unmet, losses};
+pub use self::losses::{Care, Unmet, losses};
 
 /// The most Targets or values that a sentence names.
 const MAX_NAMED: usize = 5;
@@ -46,7 +46,8 @@ pub struct Facts<'a> {
 }
 
 impl Facts<'_> {
-    fn is_like(&self, other: &Self) -> bool {
+    /// Returns whether a Release cannot tell the two apart.
+    pub fn is_like(&self, other: &Self) -> bool {
         let [own, other] =
             [self, other].map(|it| (&it.target.meta.name, &it.target.labels, it.target.userdata));
         own == other

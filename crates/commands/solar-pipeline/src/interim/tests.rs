@@ -213,21 +213,16 @@ fn a_target_loses_a_value_when_no_new_label_replaces_its_source() {
     // The Release and the Target before and after the edit, and the binding selector. A peer has the label `peer`.
     for (releases, targets, binding, expected) in [
         ([a, b], ["a: live", "a: live"], "", "db"),
-        ([a, a], ["a: live", "b: live"], "", "db"),
         ([a, ""], ["a: live", "a: live"], "", "db"),
         ([a, "values: {db: orders}"], ["a: live", "a: live"], "", ""),
         ([a, b], ["a: live, b: live", "a: live, b: live"], "", ""),
         ([a, &a.replace("orders", "archive")], ["a: live", "a: live"], "", ""),
         (["", a], ["a: live", "a: live"], "", ""),
-        ([a, a], ["", "a: live"], "", ""),
-        ([both, both], ["a: live", "b: live"], "", ""),
-        ([both, both], ["a: live, b: live", "a: live"], "", "db"),
+        ([a, both], ["a: live, b: live", "a: live, b: live"], "", ""),
+        ([both, a], ["a: live, b: live", "a: live, b: live"], "", "db"),
         ([&unless("a"), &unless("b")], ["a: live", "a: live"], "", "db"),
-        ([&unless("a"), &unless("a")], ["a: live", "b: live"], "", "db"),
-        ([optional, optional], ["a: x", "a: z"], "", ""),
-        ([optional, optional], ["a: x", "b: x"], "", "db"),
         ([optional, &reads("b", true)], ["a: x", "a: x"], "", "db"),
-        ([required, required], ["a: x", "b: x"], "", ""),
+        ([required, &reads("b", false)], ["a: x", "a: x"], "", ""),
         (["values: {db: orders}", a], ["", ""], "", "db"),
         (["values: {db: orders}", &selects("peer")], ["", ""], "", ""),
         (["", a], ["", ""], "", ""),
@@ -236,7 +231,6 @@ fn a_target_loses_a_value_when_no_new_label_replaces_its_source() {
         ([unbound, ""], [unbound, ""], not_a, "Installed"),
         ([unbound, ""], [unbound, ""], &not_a.replace("key: a", "key: peer"), ""),
         ([&staged("a"), &staged("b")], ["a: live", "a: live"], "", "Stage"),
-        ([&staged("a"), &staged("a")], ["a: live", ""], "", ""),
         ([a, a], ["", unbound], "", "Removed"),
         ([a, a], [unbound, ""], "", ""),
         ([a, a], [unbound, ""], not_a, "Installed"),
@@ -288,5 +282,32 @@ fn a_deleted_release_keeps_its_values_until_it_is_uninstalled() {
         let deleted = (&ObjectName::new("n", "web"), &api::Release::new("web", spec(text)));
         found.examine_deletion(deleted, [(facts(&old), facts(&new))].into_iter());
         assert_eq!(found.dangers.len(), usize::from(is_danger), "{text}, {after}");
+    }
+}
+
+#[test]
+fn a_target_keeps_what_it_runs_while_its_release_is_unknown() {
+    let (a, unbound) = (&*selects("a"), "-");
+    let required = "valuesFromTarget: [{from: userdata.a, to: db}]";
+    // The Release, and the Target before and after the edit.
+    for (release, targets, expected) in [
+        (a, [unbound, ""], "Installed"),
+        (a, ["", unbound], "Removed"),
+        (a, [unbound, unbound], ""),
+        (a, ["", "a: live"], "db"),
+        (a, ["a: live", "b: live"], "db"),
+        (a, ["a: live", "a: live, b: live"], ""),
+        (required, ["a: x", "a: z"], "db"),
+        (required, ["a: x", "b: x"], ""),
+        (required, ["b: x", "a: x"], "db"),
+        (&staged("a"), ["a: live", ""], "Stage"),
+    ] {
+        let release = with_variants((release, ""));
+        let (recipe, bound) =
+            (Recipe::of_release(&release), targets.map(|it| (it != unbound).then(|| target(it))));
+        let pairs = bound.each_ref().map(|it| Some((&recipe, facts(it.as_ref()?))));
+        let found = losses::change(&ObjectName::new("n", "web"), pairs).map(|it| format!("{it:?}"));
+        let found = found.unwrap_or_default().replace("Lost({\"values.", "").replace("\"})", "");
+        assert_eq!(found, expected, "{targets:?}");
     }
 }

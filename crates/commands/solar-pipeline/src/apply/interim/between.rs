@@ -3,20 +3,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use serde_json::Value;
 use solar_core::naming::object::ObjectName;
 use solar_core::profile;
 use solar_core::store::cache::Cache;
 
-use super::EARLIER_FIRST;
 use super::objects::Objects;
-use crate::apply::other_sets::{ByName, Doubts, OtherSets};
+use super::{EARLIER_FIRST, may_matter, reads_differently};
+use crate::apply::other_sets::{Doubts, OtherSets};
 use crate::effect::Edit;
-use crate::interim::{self, Moment, Unmet};
+use crate::interim::{self, Care, Moment, Unmet};
 
 const OTHER_FIRST: &str = "Run the job of that set for this commit first, and then repeat this one";
-const IN_THREE: &str = "This account cannot read the Targets, so it cannot see whether that job has run. Use one commit for each \
-                        step: add the new label, change the Release, and remove the old label";
+const IN_THREE: &str = "This account cannot read those Targets, so it cannot see whether their job has run. Use one commit for \
+                        each step, and let its job end before the next: add the new label, change the Release, and remove the old label";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
                       remove them";
 
@@ -44,62 +43,31 @@ pub(super) fn before_jobs(cache: &Cache, sets: &BTreeSet<String>, states: [&Obje
         .collect()
 }
 
-/// Returns the dangers for an account that may not read the Targets. Their manifests change from `old` to `new`.
-pub(super) fn without_targets(
+/// Returns whether an edit may go wrong while the Targets have their old labels and userdata.
+fn needs_next_targets(edit: &Edit<'_>) -> bool {
+    let Some(new) = edit.after.filter(|_| edit.before.is_none()) else {
+        return edit.key.kind != "Target" && (may_matter(edit) || reads_differently(edit));
+    };
+    // Until a label comes, a new Release is only missing there, unless that label excludes the Target or gives it values.
+    let mut terms = new["spec"]["targetSelector"]["matchExpressions"].as_array().into_iter().flatten();
+    terms.any(|it| it["operator"] == "NotIn" || it["operator"] == "DoesNotExist")
+        || ["overrides", "valuesFromTarget"].iter().any(|it| !new["spec"][it][0].is_null())
+}
+
+/// Returns the danger for an account that may not read all Targets, and so cannot see whether their job has run.
+pub(super) async fn without_targets(
+    others: &mut OtherSets<'_>,
     stored: &Objects,
     edits: &[&Edit<'_>],
-    [old, new]: &[ByName; 2],
-) -> Vec<String> {
-    let scope = new.keys().map(|(_, name)| name.namespace.clone()).collect();
-    let before = &stored.with(old);
-    let (ours, whole) = (&before.edited(edits), &stored.with(new).edited(edits));
-    let found = ours.releases.keys().flat_map(|it| detours(it, &scope, [before, ours, whole]));
-    found
-        .map(|it| format!("another job applies the commit's Targets, and without those, {it}. {IN_THREE}"))
-        .collect()
+) -> Result<Option<String>, String> {
+    let Some(Edit { key, .. }) = edits.iter().find(|it| needs_next_targets(it)) else { return Ok(None) };
+    let visible = stored.targets.keys().map(|it| &*it.name).collect();
+    Ok(others.unseen_change(&visible).await?.map(|what| {
+        format!("the commit changes what {key} gives to which Targets, and also changes {what}. {IN_THREE}")
+    }))
 }
 
-/// Returns the keys and the values in the selectors of a Release or a Profile.
-fn selector_words(object: Option<&Value>) -> BTreeSet<&str> {
-    let Some(spec) = object.map(|it| &it["spec"]) else { return BTreeSet::new() };
-    let items = |list| Value::as_array(list).into_iter().flatten();
-    let mut words = BTreeSet::new();
-    for selector in items(&spec["overrides"])
-        .chain(items(&spec["rollout"]["stages"]))
-        .chain([spec])
-        .map(|it| &it["targetSelector"])
-    {
-        let labels = selector["matchLabels"].as_object().into_iter().flatten();
-        words.extend(labels.flat_map(|(key, value)| [Some(key.as_str()), value.as_str()]).flatten());
-        let terms =
-            items(&selector["matchExpressions"]).flat_map(|it| items(&it["values"]).chain([&it["key"]]));
-        words.extend(terms.filter_map(Value::as_str));
-    }
-    words.remove("");
-    words
-}
-
-/// Like [`without_targets`], for labels that a kustomization or a template gives the Targets.
-pub(super) async fn without_labels(
-    others: &OtherSets<'_>,
-    edits: &[&Edit<'_>],
-) -> Result<Vec<String>, String> {
-    let mut found = Vec::new();
-    for Edit { key, before, after } in edits {
-        let [old, new] = [*before, *after].map(selector_words);
-        if !old.is_subset(&new)
-            && !new.is_subset(&old)
-            && let Some(file) = others.gaining(&Vec::from_iter(&new - &old)).await?
-        {
-            found.push(format!(
-                "a selector of {key} moves to a label that the same commit adds to {file}, which another job applies. {IN_THREE}"
-            ));
-        }
-    }
-    Ok(found)
-}
-
-/// Describes what the step between two `states` takes from Targets, where one of the `doubtful` objects could make up for that.
+/// Describes what the step between two `states` does to Targets, where that may depend on a change of the `doubtful` objects.
 fn losses(
     cache: &Cache,
     doubtful: &BTreeSet<(&'static str, ObjectName)>,
@@ -114,14 +82,18 @@ fn losses(
             .iter()
             .filter(|(own, it)| it.release == *name && is_doubtful("ReleaseBinding", own));
         let named: BTreeSet<_> = bindings.map(|(_, it)| &it.target).collect();
-        let is_for_all = is_doubtful("Release", name)
+        let is_unknown = is_doubtful("Release", name);
+        let is_for_all = is_unknown
             || before.profiles.iter().any(|(own, it)| it.release == *name && is_doubtful("Profile", own));
         let scope = profile::scope(cache, &name.namespace);
         let [earlier, later] = states.map(|it| it.bound(name, &scope));
         let targets = after.targets.keys().filter_map(|target| {
-            let former = before.name_of(&after.facts(target)?)?;
+            let facts = after.facts(target)?;
+            let former = before.name_of(&facts).unwrap_or(target);
+            let is_edited = !before.facts(former).is_some_and(|it| it.is_like(&facts));
+            let care = if is_unknown || is_edited { Care::AnyChange } else { Care::Losses };
             (is_for_all || named.contains(former) || is_doubtful("Target", former))
-                .then(|| (target, [earlier.get(former).copied(), later.get(target).copied()]))
+                .then(|| (target, [earlier.get(former).copied(), later.get(target).copied()], care))
         });
         let unmet = Unmet::of((old, new), after.selectors(name), &all);
         found.extend(interim::losses(name, [old.unwrap_or(new), new], &unmet, targets));

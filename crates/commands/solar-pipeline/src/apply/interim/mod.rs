@@ -68,15 +68,7 @@ async fn dangers(
 ) -> Result<Vec<String>, String> {
     let edits: Vec<_> = edits.iter().filter(|it| it.key.own_kind().is_some()).collect();
     let changes_targets = edits.iter().any(|it| may_matter(it));
-    let (has_manifests, is_shared) = match &mut others {
-        Some(others) if changes_targets || edits.iter().any(|it| reads_differently(it)) => {
-            let has_manifests = others.may_select().await?;
-            // A script may make the Targets without any manifest.
-            (has_manifests, has_manifests || !others.has_own_targets())
-        }
-        _ => (false, false),
-    };
-    if !changes_targets && !is_shared {
+    if !changes_targets && (others.is_none() || !edits.iter().any(|it| reads_differently(it))) {
         return Ok(Vec::new());
     }
     let mut stored = Stored::new(job);
@@ -89,8 +81,7 @@ async fn dangers(
     };
     let later = stored.objects.edited(&edits).releases;
     let lingers = releases.keys().any(|it| later.get(it).is_none_or(|it| it.spec.rollout.is_some()));
-    let has_generated = others.as_ref().is_some_and(OtherSets::has_generated);
-    if !lingers && anticipated.is_empty() && !is_shared && !has_generated {
+    if !lingers && others.is_none() {
         return Ok(Vec::new());
     }
     stored.read_targets(&namespaces).await?;
@@ -101,11 +92,11 @@ async fn dangers(
         whole.releases.remove(&name);
         whole.releases.extend(release.map(|it| (name, it)));
     }
-    if let Some(others) = others.as_mut().filter(|_| has_manifests) {
-        if before.targets.is_empty() {
-            let bound = cache.release_bindings.iter().map(|it| &it.target).collect();
-            let found = between::without_targets(before, &edits, &others.in_git(bound).await?);
-            return if found.is_empty() { between::without_labels(others, &edits).await } else { Ok(found) };
+    if let Some(others) = &mut others {
+        if (stored.lacks_targets || before.targets.is_empty())
+            && let Some(found) = between::without_targets(others, before, &edits).await?
+        {
+            return Ok(vec![found]);
         }
         whole = whole.with(&others.selection(selection).await?);
     }

@@ -21,12 +21,14 @@ pub(super) struct Stored<'a> {
     pub revisions: Revisions,
     /// The Targets, and the Profiles and bindings that are among the `objects`.
     pub selection: ByName,
+    /// Whether the account may not list the Targets of some namespace.
+    pub lacks_targets: bool,
 }
 
 impl<'a> Stored<'a> {
     pub fn new(job: &'a Job<'a>) -> Self {
         let (snapshot, objects, revisions, selection) = Default::default();
-        Self { job, snapshot, objects, revisions, selection }
+        Self { job, snapshot, objects, revisions, selection, lacks_targets: false }
     }
 
     async fn read(&mut self, namespaces: &BTreeSet<Arc<str>>, kinds: &[&'static str]) -> Result<(), String> {
@@ -51,6 +53,8 @@ impl<'a> Stored<'a> {
             let source = Source::new(job.client.clone(), Some(namespace));
             source.list(kinds, &keep).await;
             for (query, answer) in &source.into_snapshot().answers {
+                this.borrow_mut().lacks_targets |=
+                    query.kind == "Target" && matches!(answer, Err(Gap::Forbidden(_)));
                 if let Some(gap) =
                     answer.as_ref().err().filter(|it| !matches!(it, Gap::Forbidden(_) | Gap::Undefined))
                 {

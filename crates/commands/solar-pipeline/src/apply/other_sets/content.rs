@@ -1,16 +1,16 @@
-//! Finds out whether the commit brings a new chart or new settings to a Release of another set.
-//!
-//! With stages, new userdata would then meet the earlier revision, whichever job runs first.
+//! Decides what a Release of another set becomes, from its manifest in the commit.
 
-use std::path::Path;
+use std::path::PathBuf;
+use std::sync::Arc;
 
-use serde_json::{Value, json};
+use kube::ResourceExt as _;
+use serde_json::json;
 use solar_api::Release;
-use solar_build::Outline;
+use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_VARIANTS_ANNOTATION};
+use solar_build::{Outline, names_folder};
+use solar_core::rollout::source::DIRTY;
 
-use super::releases::{Document, FIELDS, releases_in, source_commit};
-use super::selection::follow;
-use super::{OtherSets, Since};
+use super::Since;
 use crate::stamp::{self, Stamp};
 
 /// Stands for the version of a folder's next chart, which only a build knows.
@@ -18,123 +18,111 @@ const NEXT_VERSION: &str = "0.0.0-next";
 /// The fields that the build of a folder rewrites.
 const BUILT_FIELDS: [&str; 4] = ["chart", "decryption", "helm", "uniqueName"];
 
-fn names_folder(spec: &Value) -> bool {
-    spec["chart"]["url"].as_str().is_some_and(|it| it.starts_with("file:"))
+/// What has changed in the checkout.
+pub(super) struct Changes<'a> {
+    /// Since the last commit of the Release's set.
+    pub pending: &'a Since,
+    /// Since the last commit of the run's own set.
+    pub recent: &'a Since,
+    /// Whether the Release's kustomization is among the changes.
+    pub is_rebuilt: bool,
 }
 
-/// Returns `spec` with the stored value of each field that differs from the manifest in the `stamp`.
-fn as_applied(stored: &Release, stamp: &Stamp, spec: &Value) -> Value {
-    let (hashes, stored) = (stamp::hashes(&stamp.key, &json!({ "spec": spec })), json!(stored.spec));
-    let is_built = |field: &str| names_folder(spec) && BUILT_FIELDS.contains(&field);
-    let mut old = spec.clone();
-    for field in hashes.keys().chain(stamp.spec.keys()).filter(|it| !is_built(it)) {
-        if hashes.get(field) != stamp.spec.get(field) && old.is_object() {
-            old[field] = stored[field].clone();
-        }
-    }
-    old
+/// A Release after the job of its set.
+pub(super) enum Next {
+    Same,
+    Changed(Arc<Release>),
+    /// The commit does not explain the difference from the stored Release, so a script may change the manifest.
+    Unknown,
 }
 
-/// Returns `stored` after the step from the spec `old` to `new`, apart from the [`FIELDS`] and the stages.
-fn stepped(stored: &Release, [old, new]: [&Value; 2], has_new_files: bool) -> Option<Release> {
-    let mut spec = serde_json::to_value(&stored.spec).ok()?;
-    let [old, new] = [old, new].map(|it| {
-        let fields = it.as_object().into_iter().flatten();
-        let others = fields.filter(|(key, _)| !FIELDS.contains(&key.as_str()) && *key != "rollout");
-        Value::Object(others.map(|(key, value)| (key.clone(), value.clone())).collect())
-    });
-    follow(&mut spec, &old, &new);
-    // A build turns these fields into the chart.
-    let has_new_recipe =
-        names_folder(&new) && ["/chart", "/helm/patches"].iter().any(|it| old.pointer(it) != new.pointer(it));
-    if (has_new_files || has_new_recipe) && spec["chart"].is_object() {
-        spec["chart"]["version"] = NEXT_VERSION.into();
+/// Returns `stored` with those fields of the `outline` that differ from the manifest in the `stamp`. Any other difference is a hotfix.
+/// The stages stay.
+fn edited((stored, stamp): (&Release, &Stamp), outline: &Outline, has_new_chart: bool) -> Option<Release> {
+    let (hashes, mut spec) =
+        (stamp::hashes(&stamp.key, &json!({ "spec": outline.spec })), json!(stored.spec));
+    let is_folder = names_folder(&outline.spec);
+    for field in hashes.keys().chain(stamp.spec.keys()).filter(|it| hashes.get(*it) != stamp.spec.get(*it)) {
+        if !(field == "rollout" || is_folder && BUILT_FIELDS.contains(&field.as_str())) {
+            spec[field] = outline.spec[field].clone();
+        }
     }
-    Some(Release { spec: serde_json::from_value(spec).ok()?, ..stored.clone() })
+    if is_folder && has_new_chart {
+        spec["chart"] = json!({ "url": solar_build::NO_PREFIX, "version": NEXT_VERSION });
+    }
+    spec.as_object_mut()?.retain(|_, it| !it.is_null());
+    let mut next = Release { spec: serde_json::from_value(spec).ok()?, ..stored.clone() };
+    next.annotations_mut()
+        .extend(outline.variants.clone().map(|it| (SOURCE_VARIANTS_ANNOTATION.to_owned(), it)));
+    Some(next.with_defaults().into_owned())
 }
 
-impl OtherSets<'_> {
-    /// Returns `stored` with the chart and the settings that its set has yet to apply, if there are any.
-    /// A document that `is_rebuilt` comes from a changed kustomization, so git does not have its earlier version.
-    pub(super) async fn with_content(
-        &mut self,
-        (stored, stamp): (&Release, &Stamp),
-        ((file, document), is_rebuilt): (&Document, bool),
-        outline: Option<&Outline>,
-    ) -> Result<Option<Release>, String> {
-        let Some(base) = self.base(stored, &stamp.set).await? else { return Ok(None) };
-        let Since::Files(files) = self.since(&base).await? else { return Ok(None) };
-        let mut old = None;
-        if !is_rebuilt
-            && files.iter().any(|it| Path::new(it) == file)
-            && !self.checkout.has_added(&base, file).await?
-        {
-            let text = self.checkout.text_in(&base, file).await?.unwrap_or_default();
-            let is_same = |it: &Value, field| it["metadata"][field] == document["metadata"][field];
-            old = releases_in(&text).find(|it| is_same(it, "name") && is_same(it, "namespace"));
-        }
-        let in_chart = |file: &&String| outline.is_some_and(|it| it.has_in_chart(Path::new(file)));
-        let mut new_files: Vec<_> = files.iter().filter(in_chart).collect();
-        // Older changes do not count: without the set's record, an ignored file would seem new until the Release changes.
-        if let Some(own) = self.own_commit.filter(|_| !new_files.is_empty())
-            && let Since::Files(recent) = self.since(own).await?
-        {
-            new_files.retain(|it| recent.contains(it));
-        }
-        let rebuilt =
-            outline.filter(|_| is_rebuilt).map(|it| (as_applied(stored, stamp, &it.spec), &it.spec));
-        let specs = match &rebuilt {
-            Some((old, new)) => [old, *new],
-            None => [old.as_ref().unwrap_or(document), document].map(|it| &it["spec"]),
-        };
-        Ok(stepped(stored, specs, !new_files.is_empty()).filter(|it| it.spec != stored.spec))
-    }
-
-    /// Returns whether another set has already changed `stored` with the commits that bring the changes of this run.
-    pub async fn is_applied_early(&mut self, stored: &Release) -> Result<bool, String> {
-        let commits = source_commit(stored).zip(self.own_commit).filter(|_| self.stamp(stored).is_some());
-        let Some((theirs, own)) = commits else { return Ok(false) };
-        if self.job.origin.commit.as_deref() == Some(theirs) {
-            return Ok(true);
-        }
-        let is_between = self.checkout.contains("HEAD", theirs).await? == Some(true)
-            && self.checkout.contains(own, theirs).await? == Some(false);
-        Ok(is_between && self.checkout.changed(own, theirs).await?.iter().any(|it| self.is_own(it)))
+/// Decides for a Release whose manifest is in `file`. The chart of a folder counts as new if any file of the Release has changed.
+pub(super) fn next(
+    (stored, stamp): (&Release, &Stamp),
+    (file, mut outline): (PathBuf, Outline),
+    Changes { pending, recent, is_rebuilt }: &Changes<'_>,
+) -> Next {
+    let mut inputs = std::mem::take(&mut outline.files);
+    inputs.extend(std::mem::take(&mut outline.chart).into_iter().chain([file]));
+    let is_touched = *is_rebuilt || pending.may_touch(&inputs);
+    // Older changes do not count: without the set's record, a new comment would seem pending until the Release changes.
+    let has_new_chart = *is_rebuilt || is_touched && recent.may_touch(&inputs);
+    let was_dirty = stored.annotations().get(SOURCE_COMMIT_ANNOTATION).is_some_and(|it| it.ends_with(DIRTY));
+    match edited((stored, stamp), &outline, has_new_chart) {
+        Some(next) if next.spec == stored.spec && next.annotations() == stored.annotations() => Next::Same,
+        Some(next) if is_touched && !was_dirty => Next::Changed(Arc::new(next)),
+        _ => Next::Unknown,
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     #[test]
-    fn a_new_chart_or_setting_is_expected_unless_it_is_stored_or_patched() {
-        let parse = |it: &str| solar_input::documents(&format!("{{{it}}}")).unwrap().remove(0);
+    fn a_release_changes_as_its_changed_files_say_or_is_unknown() {
+        let parse = |it: &str| -> Value { solar_input::documents(&format!("{{{it}}}")).unwrap().remove(0) };
+        let release =
+            |it| Release::new("web", serde_json::from_value(parse(it)).unwrap()).with_defaults().into_owned();
         let chart = |version: &str| format!("chart: {{url: 'oci://a/b', version: {version}}}");
-        let (one, two, three, next) =
-            (&*chart("1.0.0"), &*chart("2.0.0"), &*chart("3.0.0"), &*chart(NEXT_VERSION));
-        let (folder, moved) = ("chart: {url: 'file://a'}", "chart: {url: 'file://b'}");
-        let elsewhere = &*format!("{one}, targetNamespace: b");
-        for (stored, old, new, has_new_files, expected) in [
-            (one, one, two, false, two),
-            (three, one, two, false, three),
-            (one, "chart: {version: 1.0.0}", "chart: {version: 2.0.0}", false, two),
-            (one, one, elsewhere, false, elsewhere),
-            (one, one, &format!("{one}, values: {{a: b}}, rollout: {{}}"), false, one),
-            (one, folder, folder, false, one),
-            (one, folder, folder, true, next),
-            (one, folder, moved, false, next),
-            (
-                "componentVersionRef: {name: a}",
-                "componentVersionRef: {name: a}",
-                "componentVersionRef: {name: b}",
-                false,
-                "componentVersionRef: {name: b}",
-            ),
+        let (one, two) = (&*chart("1.0.0"), &*chart("2.0.0"));
+        let built = &*chart(NEXT_VERSION).replace("oci://a/b", solar_build::NO_PREFIX);
+        let (folder, valued) = ("chart: {url: 'file://a'}", &*format!("{one}, values: {{a: b}}"));
+        let (named, staged) = ("componentVersionRef: {name: a}", &*format!("{one}, rollout: {{}}"));
+        // The stored spec, the applied one, the one in the commit, the changed file, and the result.
+        for (stored, applied, written, file, expected) in [
+            (one, one, two, "web.yaml", two),
+            (one, one, two, "defaults.yaml", two),
+            (one, one, two, "other.yaml", "unknown"),
+            (one, one, one, "web.yaml", "same"),
+            (two, one, one, "web.yaml", "same"),
+            (one, one, valued, "web.yaml", valued),
+            (valued, valued, one, "web.yaml", one),
+            (one, one, named, "web.yaml", named),
+            (one, one, staged, "web.yaml", "same"),
+            (one, one, folder, "other.yaml", "same"),
+            (one, one, folder, "web.yaml", built),
+            (one, one, folder, "charts/a/Chart.yaml", built),
+            (one, one, folder, "charts", built),
+            (one, one, folder, "charts/ab", "same"),
         ] {
-            let release = |spec| Release::new("web", serde_json::from_value(parse(spec)).unwrap());
-            let found = stepped(&release(stored), [&parse(old), &parse(new)], has_new_files).unwrap();
-            assert_eq!(found.spec, release(expected).spec, "{stored} | {old} | {new}");
+            let mut stamp: Stamp =
+                serde_json::from_value(json!({ "set": "n/s", "key": "Release/n/web", "manifest": "" }))
+                    .unwrap();
+            stamp.spec = stamp::hashes(&stamp.key, &json!({ "spec": parse(applied) }));
+            let (files, chart) = (["defaults.yaml".into()].into(), ["charts/a".into()].into());
+            let outline = Outline { spec: parse(written), variants: None, files, chart };
+            let since = &Since::Files([file.to_owned()].into());
+            let changes = Changes { pending: since, recent: since, is_rebuilt: false };
+            let is_right = match next((&release(stored), &stamp), ("web.yaml".into(), outline), &changes) {
+                Next::Same => expected == "same",
+                Next::Unknown => expected == "unknown",
+                Next::Changed(next) => expected.contains(':') && next.spec == release(expected).spec,
+            };
+            assert!(is_right, "{stored} | {applied} | {written} | {file}");
         }
     }
 }

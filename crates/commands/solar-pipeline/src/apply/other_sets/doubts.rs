@@ -9,6 +9,7 @@ use serde_json::Value;
 use solar_api::Release;
 use solar_core::naming::object::ObjectName;
 
+use super::releases::source_commit;
 use super::selection::{ByName, steps_of};
 use super::{OtherSets, Since, Standing};
 use crate::apply::manifest;
@@ -25,16 +26,13 @@ fn is_stamped(stamp: &Stamp, manifest: &Value) -> bool {
 }
 
 impl OtherSets<'_> {
-    /// Returns whether the input of `set` may have changed since its last run. A script may read any file, except those of this run.
-    async fn may_lag(&mut self, set: &str) -> Result<bool, String> {
-        Ok(match self.standing(set).await? {
-            Standing::Elsewhere => false,
-            Standing::Unknown(_) => true,
-            Standing::At(commit, _) => match self.since(&commit).await? {
-                Since::Nothing => false,
-                Since::Files(files) => !files.iter().all(|it| self.is_own(it)),
-                Since::Unknown => true,
-            },
+    /// Returns whether the input of a set may have changed since `commit`. A script may read any file, except those of this run.
+    async fn may_lag(&mut self, commit: Option<&str>) -> Result<bool, String> {
+        let Some(commit) = commit else { return Ok(true) };
+        Ok(match self.since(commit).await? {
+            Since::Nothing => false,
+            Since::Files(files) => !files.iter().all(|it| self.is_own(it)),
+            Since::Unknown => true,
         })
     }
 
@@ -47,8 +45,14 @@ impl OtherSets<'_> {
         if self.built(&stamp.set).await?.get(&stamp.key).is_some_and(|it| it.is_next(stamp)) {
             return Ok(false);
         }
+        let is_generated_here =
+            stamp.generated_in.is_some() && stamp.generated_in == self.job.origin.repository;
+        if is_generated_here || self.faults.contains_key(&stamp.set) {
+            return Ok(true);
+        }
         let (written, steps) = (self.written().await?, self.steps_for(&stamp.set).await?);
         let namesakes = written.manifests.get(&(*kind, name.name.to_string())).map_or(&[][..], Vec::as_slice);
+        // The stamp names no repository if an earlier release has written it, or a job without a checkout.
         let is_here = !namesakes.is_empty() || written.templates.contains(kind);
         if !is_here && !matches!(self.standing(&stamp.set).await?, Standing::At(..)) {
             return Ok(false);
@@ -72,15 +76,16 @@ impl OtherSets<'_> {
             .filter_map(|it| Some((("Release", it.clone()), self.stamp(&releases[it])?)));
         let suspects: Vec<_> = selection.filter(|(_, it)| self.is_other(it)).chain(generated).collect();
         for (key, stamp) in suspects {
-            if !lagging.contains_key(&stamp.set) {
-                lagging.insert(stamp.set.clone(), self.may_lag(&stamp.set).await?);
+            let last = match (self.standing(&stamp.set).await?, key.0) {
+                (Standing::Elsewhere, _) => continue,
+                (Standing::At(commit), _) => Some(commit),
+                (Standing::Unknown(_), "Release") => source_commit(&releases[&key.1]).map(str::to_owned),
+                (Standing::Unknown(_), _) => None,
+            };
+            if !lagging.contains_key(&last) {
+                lagging.insert(last.clone(), self.may_lag(last.as_deref()).await?);
             }
-            let is_open = lagging[&stamp.set]
-                && match key.0 {
-                    "Release" => self.base(&releases[&key.1], &stamp.set).await?.is_some(),
-                    _ => self.lacks_manifest(&key, &stamp).await?,
-                };
-            if is_open {
+            if lagging[&last] && (key.0 == "Release" || self.lacks_manifest(&key, &stamp).await?) {
                 all.entry(stamp.set).or_default().insert(key);
             }
         }

@@ -45,17 +45,17 @@ impl Built {
 
     /// Returns whether the set applies this manifest as it is. If not, a script may change the output first.
     pub fn is_next(&self, stamp: &Stamp) -> bool {
-        self.is_pending || self.is_stamped(stamp)
+        stamp.generated_in.is_none() && (self.is_pending || self.is_stamped(stamp))
     }
 }
 
 pub(super) type Output = BTreeMap<Key, Built>;
 
-/// Returns the objects that exactly one of the kustomizations gives. `changed` are the files that a set has yet to apply.
-fn output(all: Vec<Kustomization>, namespace: &str, changed: &[String]) -> Output {
+/// Returns the objects that exactly one of the kustomizations gives. `changed` is what a set has yet to apply.
+fn output(all: Vec<Kustomization>, namespace: &str, changed: &Since) -> Output {
     let (mut found, mut twins) = (Output::new(), BTreeSet::new());
     for Kustomization { folder, inputs, objects } in all {
-        let is_pending = changed.iter().any(|it| inputs.contains(Path::new(it)));
+        let is_pending = matches!(changed, Since::Files(_)) && changed.may_touch(&inputs);
         for (file, mut manifest) in objects {
             let Ok(key) = manifest::normalize(&mut manifest, namespace) else { continue };
             if found
@@ -71,39 +71,6 @@ fn output(all: Vec<Kustomization>, namespace: &str, changed: &[String]) -> Outpu
 }
 
 impl OtherSets<'_> {
-    /// Returns the folders of HEAD that have a kustomization, within a set's `paths`. Returns `None` if the set reads a pipe, or files
-    /// that the checkout lacks.
-    async fn kustomizations_in(&self, paths: &BTreeSet<String>) -> Result<Option<BTreeSet<PathBuf>>, String> {
-        let (top, mut folders) = (&self.checkout.top, BTreeSet::new());
-        for path in paths.iter().map(|it| it.trim_end_matches("/**")) {
-            if Path::new(path).is_absolute() || !top.join(path).exists() {
-                return Ok(None);
-            }
-            let files = self.checkout.files_in(path).await?;
-            if files.is_empty() {
-                return Ok(None);
-            }
-            folders.extend(
-                files
-                    .iter()
-                    .filter_map(|it| solar_build::kustomized_folder(Path::new(it)))
-                    .map(Path::to_owned),
-            );
-        }
-        Ok(Some(folders).filter(|_| !paths.is_empty()))
-    }
-
-    /// Returns the kustomizations in a set's `paths`. If those are unknown, it returns every kustomization that this run does not read.
-    async fn search(&self, paths: &BTreeSet<String>) -> Result<BTreeSet<PathBuf>, String> {
-        if let Some(folders) = self.kustomizations_in(paths).await? {
-            return Ok(folders);
-        }
-        let all = self.kustomizations_in(&[".".to_owned()].into()).await?.unwrap_or_default();
-        let read =
-            self.job.origin.read.files.iter().filter_map(|it| it.strip_prefix(&self.checkout.top).ok());
-        Ok(&all - &read.filter_map(solar_build::kustomized_folder).map(Path::to_owned).collect())
-    }
-
     /// Notes the kustomization that `stamp` names, if the checkout has it.
     pub(super) fn note_kustomization(&mut self, stamp: &Stamp) {
         let parts = stamp.kustomization.iter().flat_map(|it| Path::new(it).components());
@@ -114,27 +81,25 @@ impl OtherSets<'_> {
         }
     }
 
-    /// Builds the kustomizations of `set`. If its stamps name none, it searches the checkout.
+    /// Builds the kustomizations that the stamps of `set` name.
     pub(super) async fn built(&mut self, set: &str) -> Result<Rc<Output>, String> {
         if let Some(known) = self.outputs.get(set) {
             return Ok(known.clone());
         }
-        let (base, paths) = match self.standing(set).await? {
-            Standing::At(commit, paths) => (Some(commit), paths),
+        let Some(folders) = self.kustomizations.get(set).cloned() else { return Ok(Rc::default()) };
+        let changed = match self.standing(set).await? {
+            Standing::At(commit) => self.since(&commit).await?,
             Standing::Elsewhere => return Ok(Rc::default()),
-            Standing::Unknown(_) => (self.own_commit.map(str::to_owned), BTreeSet::new()),
+            Standing::Unknown(_) => self.recent().await?,
         };
-        let changed = match base {
-            Some(base) => self.since(&base).await?,
-            None => Since::Unknown,
-        };
-        let folders = match self.kustomizations.get(set) {
-            Some(folders) => folders.clone(),
-            None => self.search(&paths).await?,
-        };
-        let all = solar_build::kustomizations(&self.checkout.top, &folders, self.job.cancel)?;
-        let changed = if let Since::Files(files) = &changed { &files[..] } else { &[] };
-        let output = Rc::new(output(all, set.split('/').next().unwrap_or_default(), changed));
+        let mut all = Vec::new();
+        for built in solar_build::kustomizations(&self.checkout.top, &folders, self.job.cancel)? {
+            match built {
+                Ok(built) => all.push(built),
+                Err(why) => drop(self.faults.insert(set.to_owned(), why)),
+            }
+        }
+        let output = Rc::new(output(all, set.split('/').next().unwrap_or_default(), &changed));
         self.outputs.insert(set.to_owned(), output.clone());
         Ok(output)
     }
@@ -155,7 +120,7 @@ mod tests {
             Kustomization { folder: folder.into(), inputs: [folder.into()].into(), objects }
         };
         let all = vec![kustomization("test", &["lab", "both"]), kustomization("live", &["both", "shop"])];
-        let found = output(all, "fleet", &["live".to_owned()]);
+        let found = output(all, "fleet", &Since::Files(["live".to_owned()].into()));
         let found: Vec<_> = found.iter().map(|(key, it)| format!("{key} {}", it.is_pending)).collect();
         assert_eq!(found, ["Target fleet/lab false", "Target fleet/shop true"]);
     }

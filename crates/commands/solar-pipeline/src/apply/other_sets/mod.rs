@@ -28,8 +28,8 @@ use crate::stamp::Stamp;
 /// What the record of another set says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Standing {
-    /// The set has applied this commit, which the checkout has. The paths are [`Guard::paths`](crate::record::Guard::paths).
-    At(String, BTreeSet<String>),
+    /// The set has applied this commit, which the checkout has.
+    At(String),
     /// The set comes from another repository.
     Elsewhere,
     /// The record does not help, for this reason.
@@ -45,6 +45,21 @@ enum Since {
     Files(Rc<[String]>),
     /// The checkout lacks that commit.
     Unknown,
+}
+
+impl Since {
+    /// Returns whether a change may concern the `paths`, which are files or folders. A changed file may be a submodule.
+    fn may_touch(&self, paths: &BTreeSet<PathBuf>) -> bool {
+        let concerns = |file: &Path| {
+            file.ancestors().any(|it| paths.contains(it))
+                || paths.range(file.to_owned()..).next().is_some_and(|it| it.starts_with(file))
+        };
+        match self {
+            Self::Nothing => false,
+            Self::Files(files) => files.iter().any(|it| concerns(Path::new(it))),
+            Self::Unknown => !paths.is_empty(),
+        }
+    }
 }
 
 /// The other sets, as one run sees them from its checkout.
@@ -64,6 +79,8 @@ pub(super) struct OtherSets<'a> {
     outputs: BTreeMap<String, Rc<Output>>,
     /// The folders that the stamps of each set name.
     kustomizations: BTreeMap<String, BTreeSet<PathBuf>>,
+    /// Why a kustomization cannot be built, by set.
+    faults: BTreeMap<String, String>,
     written: Option<Rc<Written>>,
     /// The Releases whose next state cannot be read from the commit.
     generated: BTreeSet<ObjectName>,
@@ -84,6 +101,7 @@ impl<'a> OtherSets<'a> {
             steps: BTreeMap::new(),
             outputs: BTreeMap::new(),
             kustomizations: BTreeMap::new(),
+            faults: BTreeMap::new(),
             written: None,
             generated: BTreeSet::new(),
             awaited: BTreeSet::new(),
@@ -114,19 +132,17 @@ impl<'a> OtherSets<'a> {
         Ok(standing)
     }
 
-    /// Returns a further sentence for a refusal, if this run cannot see whether the job of `set` has run.
+    /// Returns further sentences for a refusal, if this run cannot build the files of `set`, or see whether its job has run.
     pub fn caveat(&self, set: &str) -> String {
-        match self.standings.get(set) {
+        let fault =
+            self.faults.get(set).map(|why| format!(". This job cannot build its kustomization: {why}"));
+        let blindness = match self.standings.get(set) {
             Some(Standing::Unknown(why)) => {
                 format!(". If the job of set {set} has run, this job cannot see that, because {why}")
             }
             _ => String::new(),
-        }
-    }
-
-    /// Returns whether the run has Targets of its own.
-    pub fn has_own_targets(&self) -> bool {
-        self.own.iter().any(|(kind, _)| *kind == "Target")
+        };
+        fault.unwrap_or_default() + &blindness
     }
 
     async fn standing_in(&self, record: &Record) -> Result<Standing, String> {
@@ -136,9 +152,7 @@ impl<'a> OtherSets<'a> {
         };
         let repository = record.guard.as_ref().and_then(|it| it.repository.as_ref());
         Ok(match self.checkout.resolve(commit).await? {
-            Some(commit) => {
-                Standing::At(commit, record.guard.iter().flat_map(|it| it.paths.clone()).collect())
-            }
+            Some(commit) => Standing::At(commit),
             None if repository.is_some_and(|it| Some(it) != self.job.origin.repository.as_ref()) => {
                 Standing::Elsewhere
             }
@@ -157,6 +171,14 @@ impl<'a> OtherSets<'a> {
         };
         self.changes.insert(commit.to_owned(), since.clone());
         Ok(since)
+    }
+
+    /// Like [`Self::since`], for the last commit of the run's own set.
+    async fn recent(&mut self) -> Result<Since, String> {
+        match self.own_commit {
+            Some(commit) => self.since(commit).await,
+            None => Ok(Since::Unknown),
+        }
     }
 
     /// Returns whether a kustomization may change the objects in `file`, which is a path from the top.

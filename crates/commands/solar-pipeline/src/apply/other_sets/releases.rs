@@ -5,35 +5,28 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use kube::ResourceExt as _;
-use serde_json::{Value, json};
+use serde_json::Value;
 use solar_api::names::{
     APPLIED_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_FILE_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION,
-    SOURCE_VARIANTS_ANNOTATION,
 };
 use solar_api::{GROUP, Release};
-use solar_build::Outline;
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout::source::DIRTY;
 
+use super::content::{self, Changes, Next};
 use super::{OtherSets, Since, Standing};
 use crate::git::{self, Checkout, Tree};
-use crate::stamp::{self, Stamp};
-
-/// The fields that decide which Targets get which values.
-pub(super) const FIELDS: [&str; 4] = ["targetSelector", "values", "overrides", "valuesFromTarget"];
+use crate::stamp::Stamp;
 
 /// A document of the kind Release, and its file.
-pub(super) type Document = (PathBuf, Value);
+type Document = (PathBuf, Value);
 
-/// How a [`Document`] relates to its Release.
-#[derive(Clone, Copy, PartialEq, Eq)]
+/// Where the commit has a Release.
 enum Source {
-    /// It is the only one.
-    Whole,
-    /// It is a manifest with patches, or one of these.
-    Part,
-    /// It is the output of a kustomization, which may have changed since the set's last commit.
-    Built { is_pending: bool },
+    /// In this document. The flag says whether a kustomization gives it that has changed since the set's last commit.
+    Known(Document, bool),
+    Deleted,
+    Unknown,
 }
 
 /// Returns the `namesakes` that belong to `stored`. Several results are a manifest and its patches.
@@ -58,23 +51,7 @@ fn is_whole(spec: &Value) -> bool {
     spec["chart"]["url"].is_string() || spec["componentVersionRef"].is_object()
 }
 
-/// Returns `stored` with those [`FIELDS`] of `spec` that differ from the manifest which was applied last. Any other difference is a
-/// hotfix. Unless `spec` `is_all`, a missing field may come from elsewhere, and stays.
-fn with_fields(stored: &Release, stamp: &Stamp, spec: &Value, is_all: bool) -> Option<Release> {
-    let hashes = stamp::hashes(&stamp.key, &json!({ "spec": spec }));
-    let mut merged = serde_json::to_value(&stored.spec).ok()?;
-    for field in FIELDS.into_iter().filter(|it| hashes.get(*it) != stamp.spec.get(*it)) {
-        if !spec[field].is_null() {
-            merged[field] = spec[field].clone();
-        } else if is_all {
-            merged.as_object_mut()?.remove(field);
-        }
-    }
-    let later = Release { spec: serde_json::from_value(merged).ok()?, ..stored.clone() };
-    Some(later.with_defaults().into_owned())
-}
-
-pub(super) fn releases_in(text: &str) -> impl Iterator<Item = Value> + use<> {
+fn releases_in(text: &str) -> impl Iterator<Item = Value> + use<> {
     solar_input::objects(text).into_iter().flatten().filter(|it| it["kind"] == "Release")
 }
 
@@ -96,27 +73,6 @@ async fn documents(checkout: &Checkout, names: &[&str]) -> Result<BTreeMap<Strin
     Ok(found)
 }
 
-/// Returns the next state of `stored` and its source files, or `None` if the document changes nothing.
-fn later(
-    (stored, stamp): (&Release, &Stamp),
-    ((file, document), outline): (&Document, Option<Outline>),
-    is_alone: bool,
-) -> Option<(Release, Vec<PathBuf>)> {
-    let is_all = is_alone && outline.as_ref().is_some_and(|it| is_whole(&it.spec));
-    // A sparse checkout may lack the files for an outline.
-    let Outline { spec, variants, files, .. } = outline.unwrap_or_else(|| {
-        let mut spec = document["spec"].clone();
-        if spec["valuesFiles"].is_array() {
-            spec["values"] = Value::Null;
-        }
-        Outline { spec, ..Outline::default() }
-    });
-    let mut later = with_fields(stored, stamp, &spec, is_all)?;
-    later.annotations_mut().extend(variants.map(|it| (SOURCE_VARIANTS_ANNOTATION.to_owned(), it)));
-    let differs = later.spec != stored.spec || later.annotations() != stored.annotations();
-    differs.then(|| (later, files.into_iter().chain([file.clone()]).collect()))
-}
-
 impl OtherSets<'_> {
     /// Returns the stamp of a Release that another set applies from this repository.
     pub(super) fn stamp(&self, release: &Release) -> Option<Stamp> {
@@ -127,21 +83,25 @@ impl OtherSets<'_> {
     }
 
     /// Returns the last commit of the `set` of `stored`, unless that has nothing of HEAD left to apply.
-    pub(super) async fn base(&mut self, stored: &Release, set: &str) -> Result<Option<String>, String> {
+    async fn base(&mut self, stored: &Release, set: &str) -> Result<Option<String>, String> {
         let base = match (self.standing(set).await?, source_commit(stored)) {
-            (Standing::At(commit, _), _) => commit,
-            (_, Some(commit)) => commit.to_owned(),
-            (_, None) => return Ok(None),
+            (Standing::At(commit), _) => commit,
+            (Standing::Unknown(_), Some(commit)) => commit.to_owned(),
+            _ => return Ok(None),
         };
-        Ok((!matches!(self.since(&base).await?, Since::Nothing)).then_some(base))
+        Ok(match self.since(&base).await? {
+            Since::Nothing => None,
+            // Without a remote, only the history shows that the repository is the same.
+            Since::Unknown if self.job.origin.repository.is_none() => None,
+            Since::Files(_) | Since::Unknown => Some(base),
+        })
     }
 
-    /// Returns whether the commits that its `set` has yet to apply have removed a manifest of `stored`.
-    async fn is_deleted(&mut self, stored: &Release, set: &str) -> Result<bool, String> {
-        let (checkout, name) = (self.checkout, stored.name_any());
-        let base = self.base(stored, set).await?.unwrap_or_default();
-        let Some(base) = checkout.resolve(&base).await? else { return Ok(false) };
-        for file in checkout.changed_with(&base, &base, &[&name]).await? {
+    /// Returns whether the commits after `base` have removed a manifest of the Release `name`.
+    async fn is_deleted(&self, name: &str, base: &str) -> Result<bool, String> {
+        let checkout = self.checkout;
+        let Some(base) = checkout.resolve(base).await? else { return Ok(false) };
+        for file in checkout.changed_with(&base, &base, &[name]).await? {
             let text = checkout.text_in(&base, file.as_ref()).await?.unwrap_or_default();
             if releases_in(&text).any(|it| it["metadata"]["name"] == name) {
                 return Ok(true);
@@ -150,89 +110,94 @@ impl OtherSets<'_> {
         Ok(false)
     }
 
-    /// Returns whether the step from `stored` to `later` comes from a commit that its `set` has yet to apply. Otherwise a script
-    /// or a namesake explains it.
-    async fn is_pending(
+    /// Finds the one document from which its set builds `stored`. `namesakes` are the documents with its name.
+    async fn source(
         &mut self,
-        (stored, set): (&Release, &str),
-        (later, files): &(Release, Vec<PathBuf>),
-    ) -> Result<bool, String> {
-        let Some(base) = self.base(stored, set).await? else { return Ok(false) };
-        let mut is_pending = later.annotations() != stored.annotations();
-        for file in files {
-            is_pending = is_pending || self.checkout.has_touched(&base, file).await?;
+        (stored, stamp, base): (&Release, &Stamp, &str),
+        namesakes: &[Document],
+    ) -> Result<Source, String> {
+        if stamp.generated_in.is_some() {
+            return Ok(Source::Unknown);
         }
-        Ok(is_pending)
+        if let Some(built) = self.built(&stamp.set).await?.get(&stamp.key) {
+            return Ok(Source::Known((built.file.clone(), built.manifest.clone()), built.is_pending));
+        }
+        Ok(match own(stored, namesakes, stamp.set.split('/').next().unwrap_or_default())[..] {
+            [document] if stamp.kustomization.is_none() && !self.is_kustomized(&document.0) => {
+                Source::Known(document.clone(), false)
+            }
+            _ if namesakes.is_empty() && self.is_deleted(&stamp.key.name, base).await? => Source::Deleted,
+            _ => Source::Unknown,
+        })
     }
 
     /// Returns the next state of each `stored` Release that another set has yet to change. A deleted Release is `None`.
+    /// Those whose next state cannot be read are left to [`Self::doubts`].
     pub async fn releases(
         &mut self,
         stored: &BTreeMap<ObjectName, Arc<Release>>,
     ) -> Result<BTreeMap<ObjectName, Option<Arc<Release>>>, String> {
-        let others: Vec<_> = stored.iter().filter_map(|(name, it)| Some((name, self.stamp(it)?))).collect();
-        let mut changed = BTreeMap::<_, Option<Arc<Release>>>::new();
+        let (mut others, mut known, mut changed) = (Vec::new(), Vec::new(), BTreeMap::new());
+        for (name, release) in stored {
+            if let Some(stamp) = self.stamp(release)
+                && let Some(base) = self.base(release, &stamp.set).await?
+            {
+                self.note_kustomization(&stamp);
+                others.push((name, stamp, base));
+            }
+        }
         if others.is_empty() {
             return Ok(changed);
         }
-        for (_, stamp) in &others {
-            self.note_kustomization(stamp);
-        }
-        let names: Vec<_> = others.iter().map(|(name, _)| &*name.name).collect();
-        let (written, mut all) = (documents(self.checkout, &names).await?, Vec::new());
-        for (name, stamp) in &others {
-            if let Some(built) = self.built(&stamp.set).await?.get(&stamp.key) {
-                let document = (built.file.clone(), built.manifest.clone());
-                all.push((*name, stamp, document, Source::Built { is_pending: built.is_pending }));
-                continue;
-            }
+        let names: Vec<_> = others.iter().map(|(name, ..)| &*name.name).collect();
+        let written = documents(self.checkout, &names).await?;
+        for (name, stamp, base) in others {
             let namesakes = written.get(&*name.name).map_or(&[][..], Vec::as_slice);
-            let own = own(&stored[*name], namesakes, stamp.set.split('/').next().unwrap_or_default());
-            if namesakes.is_empty() && self.is_deleted(&stored[*name], &stamp.set).await? {
-                changed.insert((*name).clone(), None);
-                self.awaited.insert(stamp.set.clone());
-            } else if own.is_empty() || own.iter().any(|it| self.is_kustomized(&it.0)) {
-                self.generated.insert((*name).clone());
+            match self.source((&stored[name], &stamp, &base), namesakes).await? {
+                Source::Known(document, is_rebuilt) => known.push((name, stamp, base, document, is_rebuilt)),
+                Source::Deleted => {
+                    changed.insert(name.clone(), None);
+                    self.awaited.insert(stamp.set);
+                }
+                Source::Unknown => drop(self.generated.insert(name.clone())),
             }
-            let source = if own.len() == 1 { Source::Whole } else { Source::Part };
-            all.extend(own.into_iter().map(|it| (*name, stamp, it.clone(), source)));
         }
-        let wanted: Vec<_> = all.iter().map(|(.., (file, document), _)| (&**file, document)).collect();
-        let outlines = solar_build::outlines(&self.checkout.top, &wanted)?;
-        for ((name, stamp, document, source), outline) in all.into_iter().zip(outlines) {
-            let stored = changed.get(name).and_then(Option::as_ref).unwrap_or(&stored[name]);
-            let is_rebuilt = source == Source::Built { is_pending: true }
-                && self.base(stored, &stamp.set).await?.is_some();
-            let mut next = match stored.spec.rollout {
-                Some(_) => {
-                    self.with_content((stored, stamp), (&document, is_rebuilt), outline.as_ref()).await?
+        let wanted: Vec<_> = known.iter().map(|(.., (file, document), _)| (&**file, document)).collect();
+        let (outlines, recent) = (solar_build::outlines(&self.checkout.top, &wanted)?, self.recent().await?);
+        for ((name, stamp, base, (file, _), is_rebuilt), outline) in known.into_iter().zip(outlines) {
+            let changes = Changes { pending: &self.since(&base).await?, recent: &recent, is_rebuilt };
+            match outline
+                .map_or(Next::Unknown, |it| content::next((&stored[name], &stamp), (file, it), &changes))
+            {
+                Next::Same => {}
+                Next::Changed(next) => {
+                    changed.insert(name.clone(), Some(next));
+                    self.awaited.insert(stamp.set);
                 }
-                None => None,
-            };
-            let start = next.as_ref().unwrap_or(stored);
-            if let Some(later) = later((start, stamp), (&document, outline), source != Source::Part) {
-                if is_rebuilt || self.is_pending((start, &stamp.set), &later).await? {
-                    next = Some(later.0);
-                } else {
-                    self.generated.insert(name.clone());
-                }
-            }
-            if let Some(next) = next {
-                changed.insert(name.clone(), Some(Arc::new(next)));
-                self.awaited.insert(stamp.set.clone());
+                Next::Unknown => drop(self.generated.insert(name.clone())),
             }
         }
         Ok(changed)
     }
 
-    /// Returns whether [`Self::releases`] could not read the next state of some Release.
-    pub fn has_generated(&self) -> bool {
-        !self.generated.is_empty()
+    /// Returns whether another set has already changed `stored` with the commits that bring the changes of this run.
+    pub async fn is_applied_early(&mut self, stored: &Release) -> Result<bool, String> {
+        let commits = source_commit(stored).zip(self.own_commit).filter(|_| self.stamp(stored).is_some());
+        let Some((theirs, own)) = commits else { return Ok(false) };
+        if self.job.origin.commit.as_deref() == Some(theirs) {
+            return Ok(true);
+        }
+        let is_between = self.checkout.contains("HEAD", theirs).await? == Some(true)
+            && self.checkout.contains(own, theirs).await? == Some(false);
+        let may_be_input = |file: &String| self.job.origin.read.has_generated || self.is_own(file);
+        Ok(is_between && self.checkout.changed(own, theirs).await?.iter().any(may_be_input))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -120,22 +120,13 @@ impl OtherSets<'_> {
         Ok(self.written.insert(Rc::new(written)).clone())
     }
 
-    /// Returns whether the commit may have an object of these [`KINDS`] that the run lacks.
-    pub async fn may_select(&mut self) -> Result<bool, String> {
-        if self.checkout.is_sparse().await? {
-            return Ok(true);
-        }
-        let written = self.written().await?;
-        Ok(!written.manifests.is_empty() || !written.templates.is_empty())
-    }
-
     /// Returns the steps that `set` has yet to take. Without its record, they begin at the last commit of the run's own set.
     pub(super) async fn steps_for(&mut self, set: &str) -> Result<Rc<Steps>, String> {
         if let Some(known) = self.steps.get(set) {
             return Ok(known.clone());
         }
         let steps = Rc::new(match self.standing(set).await? {
-            Standing::At(commit, _) => self.steps(Some(&commit)).await?,
+            Standing::At(commit) => self.steps(Some(&commit)).await?,
             Standing::Elsewhere => Steps::new(),
             Standing::Unknown(_) => self.steps(self.own_commit).await?,
         });

@@ -89,6 +89,7 @@ pub(super) fn decide(
         spec: stamp::hashes(key, git),
         orders: if is_release { orders::of(git) } else { Orders::new() },
         kustomization: key.own_kind().and(manifest.object.kustomization.clone()),
+        generated_in: key.own_kind().and(manifest.generated_in.clone()),
         is_spared: false,
     };
     let mut applied = marked(manifest, set, &new);

@@ -15,6 +15,7 @@ fn manifest(spec: &str) -> Manifest {
     let value = json!({ "apiVersion": "v", "kind": "Release", "metadata": { "namespace": "fleet", "name": "web" }, "spec": yaml(spec) });
     let key = Key::try_from("Release/fleet/web".to_owned()).unwrap();
     Manifest {
+        generated_in: None,
         key,
         resource: Default::default(),
         object: Object { file: "web.yaml".into(), value, ..Object::default() },
