@@ -1,5 +1,6 @@
 //! One commit changes the Targets in one set, and their Releases in another.
 
+use super::kustomized::overrides;
 use super::team::{Ended, TARGET, Team, VERSION, manifest};
 
 pub fn target(team: &Team, name: &str, labels: &str) {
@@ -65,18 +66,58 @@ fn neither_job_unbinds_a_release_that_the_commit_keeps() {
 
 #[test]
 fn a_stage_waits_for_its_renamed_label() {
-    let Some(team) = Team::new("sets-stage") else { return };
-    let commit = |key: &str| {
-        target(&team, "test", &format!("{key}: live"));
-        team.release(
+    rename("sets-stage", "/prod in a different stage", |team, key| {
+        let stages = format!("stages: [{{name: canary, {}}}]", selector(key));
+        team.release("web", &format!("targetSelector: {{}}, rollout: {{{stages}}}"));
+    });
+}
+
+#[test]
+fn a_release_in_the_folder_of_its_workload_holds_back_no_target() {
+    let Some(team) = Team::new("sets-beside") else { return };
+    let spec = "chart: {url: 'file://.'}, targetSelector: {}, targetNamespace: shop";
+    team.repository.write("apps/web/release.yaml", manifest("Release", "web", spec));
+    team.repository.write("apps/web/kustomization.yaml", "resources: [db.yaml]\n");
+    team.repository.write("apps/web/db.yaml", "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: shop}\n");
+    team.repository.commit("Start");
+    job(&team, &format!("apps/ {}", team.push_flags())).gives(0, &["1 created"]);
+
+    team.repository.write("README.md", "The fleet\n");
+    target(&team, "prod", "");
+    team.repository.commit("Add a site");
+    clusters(&team).gives(0, &["1 created"]);
+}
+
+#[test]
+fn new_userdata_waits_for_the_job_of_a_new_chart_without_stages() {
+    let Some(team) = Team::new("sets-unstaged") else { return };
+    let commit = |version: &str, size: &str| {
+        team.write(
+            "Release",
             "web",
-            &format!("targetSelector: {{}}, rollout: {{stages: [{{name: canary, {}}}]}}", selector(key)),
+            &format!("chart: {{url: 'oci://charts.test/web', version: {version}}}, {SIZED}"),
         );
+        grow(&team, size);
+        clusters(&team)
+    };
+    commit("1.0.0", "small").gives(0, &[]);
+    team.apply("").gives(0, &[]);
+    commit("2.0.0", "large").is_refused(&["the new values.size without the rest of the change"]);
+    team.apply("").gives(0, &["1 changed"]);
+    clusters(&team).gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_shared_value_waits_for_the_label_that_overrides_it() {
+    let Some(team) = Team::new("sets-shared") else { return };
+    let commit = |db: &str, labels: &str| {
+        target(&team, "prod", labels);
+        team.release("web", &format!("targetSelector: {{}}, values: {{db: {db}}}, {}", overrides("env")));
         team.merge()
     };
-    commit("wave").gives(0, &[]);
+    commit("orders", "").gives(0, &[]);
     clusters(&team).gives(0, &[]);
-    commit("phase").is_refused(&["/test in a different stage"]);
+    commit("test", "env: live").is_refused(&["neither the old nor the new values.db"]);
     clusters(&team).gives(0, &["1 changed"]);
     team.apply("").gives(0, &["1 changed"]);
 }
@@ -290,7 +331,7 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("tier: live", "tier");
     team.apply("").is_refused(&["also changes Target prod"]);
     commit("env: live, tier: live", "tier");
-    team.apply("").is_refused(&["one commit for each step"]);
+    team.apply("").is_refused(&["a commit of their own"]);
     team.apply("--allow-mixed-state").gives(0, &["1 changed"]);
 
     // A path filter skips this set's job for the first of these commits.
@@ -298,9 +339,9 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("tier: live, zone: live", "zone");
     team.apply("").gives(0, &["1 changed"]);
 
-    team.release("api", &format!("targetSelector: {{}}, {}", super::kustomized::overrides("gpu")));
+    team.release("api", &format!("targetSelector: {{}}, {}", overrides("gpu")));
     commit("tier: live, zone: live, gpu: live", "zone");
-    team.apply("").is_refused(&["/api gives to which Targets"]);
+    team.apply("").is_refused(&["/api depends on the Targets"]);
 }
 
 #[test]

@@ -134,10 +134,15 @@ fn a_new_override_waits_for_the_label_that_a_template_adds() {
     for name in ["api", "web"] {
         team.release(name, &format!("targetSelector: {{}}, values: {{db: test}}, {}", overrides("tier")));
     }
-    team.merge()
-        .is_refused(&["a different values.db", "no Target has the labels of its override for values.db"]);
+    team.merge().is_refused(&["a different values.db", "/api would be installed on"]);
     targets(&team, "env: live, tier: live").gives(0, &["1 changed"]);
-    team.apply("").gives(0, &["1 created, 1 changed"]);
+    job(&team, "fleet").gives(0, &["1 created, 1 changed"]);
+
+    team.release(
+        "web",
+        &format!("targetSelector: {{}}, values: {{db: test, image: b}}, {}", overrides("tier")),
+    );
+    team.merge().gives(0, &["1 changed"]);
 }
 
 #[test]

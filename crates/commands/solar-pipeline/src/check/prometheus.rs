@@ -153,8 +153,8 @@ impl Prometheus {
         let result = samples::verdict(status, &body, self.bounds, &secrets)?;
         if !self.is_decisive {
             return stop(
-                "--query computes a number, so 1 may not mean success: a share is also 1 if all requests fail. Give --below or \
-                 --above, or compare it with `== bool 1`",
+                "--query computes a number, and 1 may not mean success: a share of errors is 1 if all requests fail. Give --below \
+                 or --above",
             );
         }
         Ok(result)

@@ -133,7 +133,6 @@ fn answers(text: &str, depth: usize) -> bool {
     depth < MAX_DEPTH
         && operands(&tokens(text)).all(|values| {
             values.iter().any(|it| it.is(&COMPARISONS))
-                || values.starts_with(&[Token::Word("1"), Token::Word("-")])
                 || values.split(|it| it.is(&["*"])).map(without_modifiers).all(factor)
         })
 }
@@ -253,7 +252,8 @@ mod tests {
             ("(a < bool 1) + (b < bool 1)", counts),
             ("min(min_over_time(ready[5m] offset 1m)) by (zone)", measures),
             ("ready * on (pod) group_left (zone) info", measures),
-            ("1 - max(errors > bool 0)", measures),
+            ("1 - sum(successes) / sum(requests)", counts),
+            ("1 - avg(up)", counts),
             ("vector(1)", measures),
             ("1", measures),
             ("sum(ready) == bool count(ready)", compares),

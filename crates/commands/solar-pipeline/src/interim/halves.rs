@@ -8,7 +8,7 @@ use solar_core::naming::selector;
 use solar_core::reporting::wording::listed_grouped;
 use solar_rollout::diff::Settings;
 
-use super::{Facts, MAX_NAMED, Recipe, differing};
+use super::{Facts, MAX_NAMED, Recipe, differing, identity, without_values};
 
 /// A Release and its Targets at one moment.
 pub struct Moment<'a> {
@@ -27,9 +27,9 @@ pub(super) enum Detour {
     /// It is in the wrong stage.
     Stage,
     /// These values of its own change.
-    Lost(BTreeSet<String>),
-    /// It is installed without the overrides for these values.
-    Lacking(BTreeSet<String>),
+    Changed(BTreeSet<String>),
+    /// The old chart gets these values, which are meant for the new one.
+    Early(BTreeSet<String>),
 }
 
 impl Recipe<'_> {
@@ -94,8 +94,13 @@ pub(super) fn detour(
         (_, None, _) => return None,
         _ if is_half(before) || is_half(whole) => return None,
         (Some(before), Some(half), Some(whole)) => {
-            let half = values(half)?;
-            &differing(&values(before).unwrap_or_default(), &half) & &differing(&half, &values(whole)?)
+            let interim = values(half)?;
+            let changed = differing(&values(before).unwrap_or_default(), &interim);
+            let content = |(recipe, _): (&Recipe<'_>, _)| identity(&without_values(recipe.spec));
+            if !changed.is_empty() && content(half) != content(whole) {
+                return Some(Detour::Early(changed));
+            }
+            &changed & &differing(&interim, &values(whole)?)
         }
         (Some(other), Some(half), None) | (None, Some(half), Some(other)) => {
             own_differences(name, [half, other])?
@@ -139,11 +144,10 @@ pub(super) fn describe<'a>(
             Detour::Removed => format!("be removed from {targets}"),
             Detour::Installed => format!("be installed on {targets}"),
             Detour::Values(paths) => format!("give {targets} neither the old nor the new {}", named(paths)),
-            Detour::Lost(paths) => format!("give {targets} a different {}", named(paths)),
-            Detour::Lacking(paths) => format!(
-                "be installed on {targets}, while no Target has the labels of its override for {}",
-                named(paths)
-            ),
+            Detour::Changed(paths) => format!("give {targets} a different {}", named(paths)),
+            Detour::Early(paths) => {
+                format!("give {targets} the new {} without the rest of the change", named(paths))
+            }
         };
         format!("Release {name} would {result}")
     };

@@ -4,9 +4,9 @@
 //! revision meets the new Target. `plan` and `apply` both ask here whether the result is the old or the new state.
 
 mod halves;
-mod losses;
 #[cfg(test)]
 mod tests;
+mod unknown;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,7 +23,7 @@ use solar_core::targets::CachedTarget;
 use solar_rollout::diff::{Settings, flatten};
 
 pub use self::halves::{Moment, detours};
-pub use self::losses::{Care, Unmet, losses};
+pub use self::unknown::{changes, fallbacks};
 
 /// The most Targets or values that a sentence names.
 const MAX_NAMED: usize = 5;
@@ -46,8 +46,7 @@ pub struct Facts<'a> {
 }
 
 impl Facts<'_> {
-    /// Returns whether a Release cannot tell the two apart.
-    pub fn is_like(&self, other: &Self) -> bool {
+    fn is_like(&self, other: &Self) -> bool {
         let [own, other] =
             [self, other].map(|it| (&it.target.meta.name, &it.target.labels, it.target.userdata));
         own == other

@@ -168,6 +168,8 @@ fn half_a_commit_must_leave_each_value_old_or_new() {
         ([a, "", ""], ["a: live", "a: live", retired], "db"),
         ([a, scaled, scaled], ["a: live", "a: live", retired], ""),
         ([a, a, a], ["a: live", "", unbound], "db"),
+        ([a, a, &format!("{a}, targetNamespace: b")], ["", "a: live", "a: live"], "Early db"),
+        ([a, a, &format!("{a}, targetNamespace: b")], ["", "b: live", "b: live"], ""),
         ([&by_a, &by_b, &by_b], ["a: live", "a: live", "b: live"], "Stage"),
         ([&by_a, &by_b, &by_b], ["b: live", "b: live", "b: live, c: x"], ""),
         ([&by_a, &by_a, &by_a], ["a: live", "b: live", "b: live"], ""),
@@ -186,66 +188,8 @@ fn half_a_commit_must_leave_each_value_old_or_new() {
         let pairs = [0, 1, 2].map(|at| Some((&recipes[at], facts(bound[at].as_ref()?))));
         let found = halves::detour(&ObjectName::new("n", "web"), pairs, targets[2] == retired)
             .map(|it| format!("{it:?}"));
-        let found = found.unwrap_or_default().replace("Values({\"values.", "").replace("\"})", "");
-        assert_eq!(found, expected, "{releases:?} {targets:?}");
-    }
-}
-
-#[test]
-fn a_target_loses_a_value_when_no_new_label_replaces_its_source() {
-    let (a, b, unbound) = (&*selects("a"), &*selects("b"), "-");
-    let layer =
-        |selector: &str, db: &str| format!("{{targetSelector: {{{selector}}}, values: {{db: {db}}}}}");
-    let both = &*format!(
-        "overrides: [{}, {}]",
-        layer("matchLabels: {a: live}", "orders"),
-        layer("matchLabels: {b: live}", "archive")
-    );
-    let unless = |key: &str| {
-        let selector = format!("matchExpressions: [{{key: {key}, operator: NotIn, values: [live]}}]");
-        format!("overrides: [{}]", layer(&selector, "sandbox"))
-    };
-    let reads = |key: &str, optional: bool| {
-        format!("valuesFromTarget: [{{from: userdata.{key}, to: db, optional: {optional}}}]")
-    };
-    let (optional, required) = (&*reads("a", true), &*reads("a", false));
-    let (peer, not_a) = (target("peer: live"), "matchExpressions: [{key: a, operator: DoesNotExist}]");
-    // The Release and the Target before and after the edit, and the binding selector. A peer has the label `peer`.
-    for (releases, targets, binding, expected) in [
-        ([a, b], ["a: live", "a: live"], "", "db"),
-        ([a, ""], ["a: live", "a: live"], "", "db"),
-        ([a, "values: {db: orders}"], ["a: live", "a: live"], "", ""),
-        ([a, b], ["a: live, b: live", "a: live, b: live"], "", ""),
-        ([a, &a.replace("orders", "archive")], ["a: live", "a: live"], "", ""),
-        (["", a], ["a: live", "a: live"], "", ""),
-        ([a, both], ["a: live, b: live", "a: live, b: live"], "", ""),
-        ([both, a], ["a: live, b: live", "a: live, b: live"], "", "db"),
-        ([&unless("a"), &unless("b")], ["a: live", "a: live"], "", "db"),
-        ([optional, &reads("b", true)], ["a: x", "a: x"], "", "db"),
-        ([required, &reads("b", false)], ["a: x", "a: x"], "", ""),
-        (["values: {db: orders}", a], ["", ""], "", "db"),
-        (["values: {db: orders}", &selects("peer")], ["", ""], "", ""),
-        (["", a], ["", ""], "", ""),
-        ([unbound, a], [unbound, ""], "", "Lacking db"),
-        ([unbound, &selects("peer")], [unbound, ""], "", ""),
-        ([unbound, ""], [unbound, ""], not_a, "Installed"),
-        ([unbound, ""], [unbound, ""], &not_a.replace("key: a", "key: peer"), ""),
-        ([&staged("a"), &staged("b")], ["a: live", "a: live"], "", "Stage"),
-        ([a, a], ["", unbound], "", "Removed"),
-        ([a, a], [unbound, ""], "", ""),
-        ([a, a], [unbound, ""], not_a, "Installed"),
-        ([a, a], [unbound, unbound], not_a, ""),
-    ] {
-        let all = releases.map(|it| (it != unbound).then(|| with_variants((it, ""))));
-        let recipes = all.each_ref().map(|it| it.as_ref().map(Recipe::of_release));
-        let bound = targets.map(|it| (it != unbound).then(|| target(it)));
-        let pairs = [0, 1].map(|at| Some((recipes[at].as_ref()?, facts(bound[at].as_ref()?))));
-        let selector = serde_json::from_value(yaml(binding)).unwrap();
-        let stored: Vec<_> = bound[1].iter().chain([&peer]).map(|it| &it.0).collect();
-        let unmet = Unmet::of((all[0].as_ref(), all[1].as_ref().unwrap()), [&selector].into_iter(), &stored);
-        let found = losses::loss(&ObjectName::new("n", "web"), pairs, &unmet).map(|it| format!("{it:?}"));
         let found =
-            found.unwrap_or_default().replace("({\"values.", " ").replace("\"})", "").replace("Lost ", "");
+            found.unwrap_or_default().replace("({\"values.", " ").replace("\"})", "").replace("Values ", "");
         assert_eq!(found, expected, "{releases:?} {targets:?}");
     }
 }
@@ -286,28 +230,40 @@ fn a_deleted_release_keeps_its_values_until_it_is_uninstalled() {
 }
 
 #[test]
-fn a_target_keeps_what_it_runs_while_its_release_is_unknown() {
-    let (a, unbound) = (&*selects("a"), "-");
-    let required = "valuesFromTarget: [{from: userdata.a, to: db}]";
-    // The Release, and the Target before and after the edit.
-    for (release, targets, expected) in [
-        (a, [unbound, ""], "Installed"),
-        (a, ["", unbound], "Removed"),
-        (a, [unbound, unbound], ""),
-        (a, ["", "a: live"], "db"),
-        (a, ["a: live", "b: live"], "db"),
-        (a, ["a: live", "a: live, b: live"], ""),
-        (required, ["a: x", "a: z"], "db"),
-        (required, ["a: x", "b: x"], ""),
-        (required, ["b: x", "a: x"], "db"),
-        (&staged("a"), ["a: live", ""], "Stage"),
+fn only_what_all_targets_share_may_change_while_the_other_half_is_unknown() {
+    let (a, b, unbound) = (&*selects("a"), &*selects("b"), "-");
+    let reads = |key: &str| format!("valuesFromTarget: [{{from: userdata.{key}, to: db}}]");
+    let (reads_a, reads_b) = (&*reads("a"), &*reads("b"));
+    let shared = |values: &str| format!("{a}, values: {{{values}}}");
+    // The Release and the Target before and after the edit.
+    for (releases, targets, expected) in [
+        ([a, a], [unbound, ""], "Installed"),
+        ([a, a], ["", unbound], "Removed"),
+        ([a, a], [unbound, unbound], ""),
+        ([a, a], ["", "a: live"], "db"),
+        ([a, a], ["a: live", "b: live"], "db"),
+        ([a, a], ["a: live", "a: live, b: live"], ""),
+        ([a, b], ["a: live", "a: live"], "db"),
+        ([a, b], ["a: live, b: live", "a: live, b: live"], ""),
+        ([a, "values: {db: orders}"], ["a: live", "a: live"], ""),
+        ([a, &a.replace("orders", "archive")], ["a: live", "a: live"], "db"),
+        (["", a], ["", ""], ""),
+        (["values: {db: orders}", a], ["", ""], "db"),
+        ([&shared("db: orders"), &shared("db: test")], ["", ""], "db"),
+        ([&shared("dbs: orders"), &shared("dbs: test")], ["", ""], ""),
+        ([reads_a, reads_a], ["a: x", "a: z"], "db"),
+        ([reads_a, reads_a], ["a: x", "b: x"], ""),
+        ([reads_a, reads_a], ["b: x", "a: x"], "db"),
+        ([reads_a, reads_b], ["a: x, b: z", "a: x, b: z"], "db"),
+        ([&staged("a"), &staged("a")], ["a: live", ""], "Stage"),
+        ([&staged("a"), &staged("b")], ["a: live", "a: live"], "Stage"),
     ] {
-        let release = with_variants((release, ""));
-        let (recipe, bound) =
-            (Recipe::of_release(&release), targets.map(|it| (it != unbound).then(|| target(it))));
-        let pairs = bound.each_ref().map(|it| Some((&recipe, facts(it.as_ref()?))));
-        let found = losses::change(&ObjectName::new("n", "web"), pairs).map(|it| format!("{it:?}"));
-        let found = found.unwrap_or_default().replace("Lost({\"values.", "").replace("\"})", "");
-        assert_eq!(found, expected, "{targets:?}");
+        let all = releases.map(|it| with_variants((it, "")));
+        let (recipes, bound) =
+            (all.each_ref().map(Recipe::of_release), targets.map(|it| (it != unbound).then(|| target(it))));
+        let pairs = [0, 1].map(|at| Some((&recipes[at], facts(bound[at].as_ref()?))));
+        let found = unknown::change(&ObjectName::new("n", "web"), pairs).map(|it| format!("{it:?}"));
+        let found = found.unwrap_or_default().replace("Changed({\"values.", "").replace("\"})", "");
+        assert_eq!(found, expected, "{releases:?} {targets:?}");
     }
 }

@@ -11,11 +11,12 @@ use super::objects::Objects;
 use super::{EARLIER_FIRST, may_matter, reads_differently};
 use crate::apply::other_sets::{Doubts, OtherSets};
 use crate::effect::Edit;
-use crate::interim::{self, Care, Moment, Unmet};
+use crate::interim::{self, Moment};
 
 const OTHER_FIRST: &str = "Run the job of that set for this commit first, and then repeat this one";
-const IN_THREE: &str = "This account cannot read those Targets, so it cannot see whether their job has run. Use one commit for \
-                        each step, and let its job end before the next: add the new label, change the Release, and remove the old label";
+const APART: &str = "This account cannot read those Targets, so it cannot see whether their job has run. Change them in a commit of \
+                     their own, and let each job end before the next. For a rename, add the new label, change the Release, and \
+                     remove the old label";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
                       remove them";
 
@@ -43,38 +44,28 @@ pub(super) fn before_jobs(cache: &Cache, sets: &BTreeSet<String>, states: [&Obje
         .collect()
 }
 
-/// Returns whether an edit may go wrong while the Targets have their old labels and userdata.
-fn needs_next_targets(edit: &Edit<'_>) -> bool {
-    let Some(new) = edit.after.filter(|_| edit.before.is_none()) else {
-        return edit.key.kind != "Target" && (may_matter(edit) || reads_differently(edit));
-    };
-    // Until a label comes, a new Release is only missing there, unless that label excludes the Target or gives it values.
-    let mut terms = new["spec"]["targetSelector"]["matchExpressions"].as_array().into_iter().flatten();
-    terms.any(|it| it["operator"] == "NotIn" || it["operator"] == "DoesNotExist")
-        || ["overrides", "valuesFromTarget"].iter().any(|it| !new["spec"][it][0].is_null())
-}
-
 /// Returns the danger for an account that may not read all Targets, and so cannot see whether their job has run.
 pub(super) async fn without_targets(
     others: &mut OtherSets<'_>,
     stored: &Objects,
     edits: &[&Edit<'_>],
 ) -> Result<Option<String>, String> {
-    let Some(Edit { key, .. }) = edits.iter().find(|it| needs_next_targets(it)) else { return Ok(None) };
+    let needs_targets = |it: &Edit<'_>| it.key.kind != "Target" && (may_matter(it) || reads_differently(it));
+    let Some(Edit { key, .. }) = edits.iter().find(|it| needs_targets(it)) else { return Ok(None) };
     let visible = stored.targets.keys().map(|it| &*it.name).collect();
     Ok(others.unseen_change(&visible).await?.map(|what| {
-        format!("the commit changes what {key} gives to which Targets, and also changes {what}. {IN_THREE}")
+        format!("the effect of {key} depends on the Targets, and its commit also changes {what}. {APART}")
     }))
 }
 
 /// Describes what the step between two `states` does to Targets, where that may depend on a change of the `doubtful` objects.
-fn losses(
+fn changes(
     cache: &Cache,
     doubtful: &BTreeSet<(&'static str, ObjectName)>,
     states @ [before, after]: [&Objects; 2],
 ) -> Vec<String> {
     let is_doubtful = |kind, name: &ObjectName| doubtful.contains(&(kind, name.clone()));
-    let (all, mut found) = (after.targets.values().map(|it| &it.0).collect::<Vec<_>>(), Vec::new());
+    let mut found = Vec::new();
     for (name, new) in &after.releases {
         let old = before.releases.get(name).map(|it| &**it);
         let bindings = before
@@ -82,21 +73,16 @@ fn losses(
             .iter()
             .filter(|(own, it)| it.release == *name && is_doubtful("ReleaseBinding", own));
         let named: BTreeSet<_> = bindings.map(|(_, it)| &it.target).collect();
-        let is_unknown = is_doubtful("Release", name);
-        let is_for_all = is_unknown
+        let is_for_all = is_doubtful("Release", name)
             || before.profiles.iter().any(|(own, it)| it.release == *name && is_doubtful("Profile", own));
         let scope = profile::scope(cache, &name.namespace);
         let [earlier, later] = states.map(|it| it.bound(name, &scope));
         let targets = after.targets.keys().filter_map(|target| {
-            let facts = after.facts(target)?;
-            let former = before.name_of(&facts).unwrap_or(target);
-            let is_edited = !before.facts(former).is_some_and(|it| it.is_like(&facts));
-            let care = if is_unknown || is_edited { Care::AnyChange } else { Care::Losses };
+            let former = before.name_of(&after.facts(target)?).unwrap_or(target);
             (is_for_all || named.contains(former) || is_doubtful("Target", former))
-                .then(|| (target, [earlier.get(former).copied(), later.get(target).copied()], care))
+                .then(|| (target, [earlier.get(former).copied(), later.get(target).copied()]))
         });
-        let unmet = Unmet::of((old, new), after.selectors(name), &all);
-        found.extend(interim::losses(name, [old.unwrap_or(new), new], &unmet, targets));
+        found.extend(interim::changes(name, [old.unwrap_or(new), new], targets));
     }
     found
 }
@@ -109,7 +95,7 @@ pub(super) fn in_doubt(
 ) -> Vec<String> {
     let mut found = Vec::new();
     for (set, objects) in doubts {
-        found.extend(losses(cache, objects, states).into_iter().map(|it| {
+        found.extend(changes(cache, objects, states).into_iter().map(|it| {
             format!(
                 "{it}. That may be half of a change, because this job cannot tell what set {set} has yet to apply. {OTHER_FIRST}{}. \
                  If that job is refused, too, change one set in each commit, and add new labels before you remove the old ones",

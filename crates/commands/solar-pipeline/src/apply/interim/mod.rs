@@ -4,9 +4,10 @@ mod between;
 mod objects;
 mod stored;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use serde::Deserialize as _;
 use serde_json::Value;
 use solar_api::names::SOURCE_VARIANTS_ANNOTATION;
 use solar_api::{Release, ReleaseSpec};
@@ -20,7 +21,7 @@ use self::stored::Stored;
 use super::Job;
 use super::other_sets::OtherSets;
 use crate::effect::Edit;
-use crate::interim::{Findings, Revisions};
+use crate::interim::{Findings, Revisions, fallbacks};
 
 const AFTER_ROLLOUT: &str =
     ". If another set applies the Release, you can also repeat this job when that rollout is complete";
@@ -42,7 +43,13 @@ fn reads_differently(Edit { key, before, after }: &Edit<'_>) -> bool {
     let rules = |release: Option<&Value>| {
         let (spec, annotations) = (release?.get("spec")?, &release?["metadata"]["annotations"]);
         let fields = ["targetSelector", "overrides", "valuesFromTarget"].map(|it| spec[it].clone());
-        Some((fields, spec["rollout"]["stages"].clone(), annotations[SOURCE_VARIANTS_ANNOTATION].clone()))
+        let fallbacks = ReleaseSpec::deserialize(spec).ok().map(|it| fallbacks(&it));
+        Some((
+            fields,
+            fallbacks,
+            spec["rollout"]["stages"].clone(),
+            annotations[SOURCE_VARIANTS_ANNOTATION].clone(),
+        ))
     };
     key.own_kind() == Some("Release") && after.is_some() && rules(*before) != rules(*after)
 }
@@ -72,8 +79,8 @@ async fn dangers(
         return Ok(Vec::new());
     }
     let mut stored = Stored::new(job);
-    let namespaces = edits.iter().map(|it| it.key.object_name().namespace.clone()).collect();
-    let namespaces = stored.read_releases(namespaces).await?;
+    let homes: BTreeSet<_> = edits.iter().map(|it| it.key.object_name().namespace.clone()).collect();
+    let namespaces = stored.read_releases(homes.clone()).await?;
     let releases = &stored.objects.releases;
     let anticipated = match &mut others {
         Some(others) => others.releases(releases).await?,
@@ -93,7 +100,9 @@ async fn dangers(
         whole.releases.extend(release.map(|it| (name, it)));
     }
     if let Some(others) = &mut others {
-        if (stored.lacks_targets || before.targets.is_empty())
+        // A team without bindings does not even see the namespace of its Targets.
+        let sees_none = before.targets.is_empty() && edits.iter().all(|it| it.key.kind != "Target");
+        if (sees_none || stored.lacks_targets(&homes))
             && let Some(found) = between::without_targets(others, before, &edits).await?
         {
             return Ok(vec![found]);

@@ -99,7 +99,7 @@ impl Objects {
     }
 
     /// Returns the selectors that bind the Release `name`.
-    pub fn selectors(&self, name: &ObjectName) -> impl Iterator<Item = &LabelSelector> {
+    fn selectors(&self, name: &ObjectName) -> impl Iterator<Item = &LabelSelector> {
         let own = self.releases.get(name).and_then(|it| it.spec.target_selector.as_ref());
         self.profiles.values().filter(move |it| it.release == *name).map(|it| &it.selector).chain(own)
     }

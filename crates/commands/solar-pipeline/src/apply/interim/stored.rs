@@ -21,14 +21,14 @@ pub(super) struct Stored<'a> {
     pub revisions: Revisions,
     /// The Targets, and the Profiles and bindings that are among the `objects`.
     pub selection: ByName,
-    /// Whether the account may not list the Targets of some namespace.
-    pub lacks_targets: bool,
+    /// The namespaces whose Targets the account may not list.
+    closed: BTreeSet<Arc<str>>,
 }
 
 impl<'a> Stored<'a> {
     pub fn new(job: &'a Job<'a>) -> Self {
         let (snapshot, objects, revisions, selection) = Default::default();
-        Self { job, snapshot, objects, revisions, selection, lacks_targets: false }
+        Self { job, snapshot, objects, revisions, selection, closed: BTreeSet::new() }
     }
 
     async fn read(&mut self, namespaces: &BTreeSet<Arc<str>>, kinds: &[&'static str]) -> Result<(), String> {
@@ -53,8 +53,9 @@ impl<'a> Stored<'a> {
             let source = Source::new(job.client.clone(), Some(namespace));
             source.list(kinds, &keep).await;
             for (query, answer) in &source.into_snapshot().answers {
-                this.borrow_mut().lacks_targets |=
-                    query.kind == "Target" && matches!(answer, Err(Gap::Forbidden(_)));
+                if query.kind == "Target" && matches!(answer, Err(Gap::Forbidden(_))) {
+                    this.borrow_mut().closed.insert(namespace.clone());
+                }
                 if let Some(gap) =
                     answer.as_ref().err().filter(|it| !matches!(it, Gap::Forbidden(_) | Gap::Undefined))
                 {
@@ -66,6 +67,12 @@ impl<'a> Stored<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether the account may not list the Targets in one of its `homes`, or those of a binding.
+    pub fn lacks_targets(&self, homes: &BTreeSet<Arc<str>>) -> bool {
+        let bindings = &self.snapshot.cache.release_bindings;
+        self.closed.iter().any(|it| homes.contains(it) || bindings.count(&IndexKey::Into(it.clone())) > 0)
     }
 
     /// Reads the Releases in the `namespaces`, and those of the teams that use their Targets. Returns the namespaces of both.

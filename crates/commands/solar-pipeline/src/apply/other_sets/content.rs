@@ -37,13 +37,12 @@ pub(super) enum Next {
 }
 
 /// Returns `stored` with those fields of the `outline` that differ from the manifest in the `stamp`. Any other difference is a hotfix.
-/// The stages stay.
 fn edited((stored, stamp): (&Release, &Stamp), outline: &Outline, has_new_chart: bool) -> Option<Release> {
     let (hashes, mut spec) =
         (stamp::hashes(&stamp.key, &json!({ "spec": outline.spec })), json!(stored.spec));
     let is_folder = names_folder(&outline.spec);
     for field in hashes.keys().chain(stamp.spec.keys()).filter(|it| hashes.get(*it) != stamp.spec.get(*it)) {
-        if !(field == "rollout" || is_folder && BUILT_FIELDS.contains(&field.as_str())) {
+        if !(is_folder && BUILT_FIELDS.contains(&field.as_str())) {
             spec[field] = outline.spec[field].clone();
         }
     }
@@ -102,7 +101,7 @@ mod tests {
             (one, one, valued, "web.yaml", valued),
             (valued, valued, one, "web.yaml", one),
             (one, one, named, "web.yaml", named),
-            (one, one, staged, "web.yaml", "same"),
+            (one, one, staged, "web.yaml", staged),
             (one, one, folder, "other.yaml", "same"),
             (one, one, folder, "web.yaml", built),
             (one, one, folder, "charts/a/Chart.yaml", built),

@@ -52,14 +52,19 @@ impl OtherSets<'_> {
         }
         let (written, steps) = (self.written().await?, self.steps_for(&stamp.set).await?);
         let namesakes = written.manifests.get(&(*kind, name.name.to_string())).map_or(&[][..], Vec::as_slice);
-        // The stamp names no repository if an earlier release has written it, or a job without a checkout.
+        // The stamp names no repository if an older version of `apply` has written it, or a job without a checkout.
         let is_here = !namesakes.is_empty() || written.templates.contains(kind);
         if !is_here && !matches!(self.standing(&stamp.set).await?, Standing::At(..)) {
             return Ok(false);
         }
+        for (file, _) in namesakes {
+            if self.is_kustomized(file)? {
+                return Ok(true);
+            }
+        }
         let mut versions =
             namesakes.iter().map(|it| &it.1).chain(steps_of(&steps, kind, name).map(|it| &it.0));
-        Ok(namesakes.iter().any(|it| self.is_kustomized(&it.0)) || !versions.any(|it| is_stamped(stamp, it)))
+        Ok(!versions.any(|it| is_stamped(stamp, it)))
     }
 
     /// Returns the doubts about the stored objects, by set. Call [`Self::releases`] first.

@@ -79,6 +79,8 @@ pub(super) struct OtherSets<'a> {
     outputs: BTreeMap<String, Rc<Output>>,
     /// The folders that the stamps of each set name.
     kustomizations: BTreeMap<String, BTreeSet<PathBuf>>,
+    /// The files that a kustomization reads, by its folder.
+    inputs: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
     /// Why a kustomization cannot be built, by set.
     faults: BTreeMap<String, String>,
     written: Option<Rc<Written>>,
@@ -101,6 +103,7 @@ impl<'a> OtherSets<'a> {
             steps: BTreeMap::new(),
             outputs: BTreeMap::new(),
             kustomizations: BTreeMap::new(),
+            inputs: BTreeMap::new(),
             faults: BTreeMap::new(),
             written: None,
             generated: BTreeSet::new(),
@@ -181,8 +184,18 @@ impl<'a> OtherSets<'a> {
         }
     }
 
-    /// Returns whether a kustomization may change the objects in `file`, which is a path from the top.
-    fn is_kustomized(&self, file: &Path) -> bool {
-        file.ancestors().skip(1).any(|it| solar_build::has_kustomization(&self.checkout.top.join(it)))
+    /// Returns whether a kustomization around `file` lists it. That is a path from the top.
+    fn is_kustomized(&mut self, file: &Path) -> Result<bool, String> {
+        let top = &self.checkout.top;
+        for folder in file.ancestors().skip(1).filter(|it| solar_build::has_kustomization(&top.join(it))) {
+            if !self.inputs.contains_key(folder) {
+                self.inputs
+                    .insert(folder.to_owned(), solar_build::kustomization_inputs(top, &[folder])?.remove(0));
+            }
+            if self.inputs[folder].contains(file) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }

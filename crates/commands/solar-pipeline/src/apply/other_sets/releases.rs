@@ -123,7 +123,7 @@ impl OtherSets<'_> {
             return Ok(Source::Known((built.file.clone(), built.manifest.clone()), built.is_pending));
         }
         Ok(match own(stored, namesakes, stamp.set.split('/').next().unwrap_or_default())[..] {
-            [document] if stamp.kustomization.is_none() && !self.is_kustomized(&document.0) => {
+            [document] if stamp.kustomization.is_none() && !self.is_kustomized(&document.0)? => {
                 Source::Known(document.clone(), false)
             }
             _ if namesakes.is_empty() && self.is_deleted(&stamp.key.name, base).await? => Source::Deleted,

@@ -36,7 +36,7 @@ pub(super) struct Written {
 }
 
 /// Takes the step from `old` to `new` in each field of `stored` that still has its old value.
-pub(super) fn follow(stored: &mut Value, old: &Value, new: &Value) {
+fn follow(stored: &mut Value, old: &Value, new: &Value) {
     if stored == old {
         stored.clone_from(new);
     } else if let Some(fields) = stored.as_object_mut().filter(|_| old != new) {
@@ -76,7 +76,7 @@ pub(super) fn steps_of<'a>(
 }
 
 /// Returns `manifest` as the object `name`.
-pub(super) fn placed(manifest: &Value, name: &ObjectName) -> Value {
+fn placed(manifest: &Value, name: &ObjectName) -> Value {
     let mut object = manifest.clone();
     object["metadata"]["namespace"] = (*name.namespace).into();
     object
