@@ -162,8 +162,8 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_in_a_kustomization()
         team.merge()
     };
     commit("env: live", "env").gives(0, &["1 created"]);
-    commit("tier: live", "tier").is_refused(&["also changes clusters/kustomization.yaml"]);
-    commit("env: live, tier: live", "tier").is_refused(&["a commit of their own"]);
+    commit("tier: live", "tier").is_refused(&["and clusters/kustomization.yaml"]);
+    commit("env: live, tier: live", "tier").is_refused(&["commits of their own"]);
     commit("env: live, tier: live", "env").gives(0, &[]);
     team.repository.write("ci.yaml", "labels: tier\n");
     commit("env: live, tier: live", "tier").gives(0, &["1 changed"]);

@@ -329,9 +329,9 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("env: live", "env");
     team.apply("").gives(0, &["2 created"]);
     commit("tier: live", "tier");
-    team.apply("").is_refused(&["also changes Target prod"]);
+    team.apply("").is_refused(&["and Target prod."]);
     commit("env: live, tier: live", "tier");
-    team.apply("").is_refused(&["a commit of their own"]);
+    team.apply("").is_refused(&["commits of their own"]);
     team.apply("--allow-mixed-state").gives(0, &["1 changed"]);
 
     // A path filter skips this set's job for the first of these commits.
@@ -341,7 +341,33 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
 
     team.release("api", &format!("targetSelector: {{}}, {}", overrides("gpu")));
     commit("tier: live, zone: live, gpu: live", "zone");
-    team.apply("").is_refused(&["/api depends on the Targets"]);
+    team.apply("").is_refused(&["/api and Target prod."]);
+}
+
+#[test]
+fn an_account_that_cannot_read_a_teams_releases_refuses_a_commit_that_changes_them_too() {
+    let Some(team) = Team::new("sets-platform") else { return };
+    let from = "from: [{group: solar.opendefense.cloud, kind: Profile, namespace: bakery}]";
+    team.create(
+        "ReferenceGrant",
+        "bakery",
+        &format!("{from}, to: [{{group: solar.opendefense.cloud, kind: Target}}]"),
+    );
+    let commit = |labels: &str, key: &str, db: &str| {
+        let layer = format!("{{{}, valuesFiles: [live.yaml]}}", selector(key));
+        let spec = format!("componentVersionRef: {{name: app}}, targetSelector: {{}}, overrides: [{layer}]");
+        team.repository.write("bakery/cake.yaml", manifest("Release", "cake", &spec));
+        team.repository.write("bakery/live.yaml", format!("db: {db}\n"));
+        target(&team, "prod", labels);
+        team.repository.commit("Edit");
+        team.run("apply -f clusters --prune")
+    };
+    commit("env: live", "env", "orders").gives(0, &["1 created"]);
+    commit("tier: live", "tier", "orders")
+        .is_refused(&["/prod and bakery/cake.yaml", "commits of their own"]);
+    commit("env: live, tier: live", "env", "archive").is_refused(&["bakery/live.yaml"]);
+    team.repository.write("ci.yaml", "jobs: []\n");
+    commit("env: live, tier: live", "env", "orders").gives(0, &["1 changed"]);
 }
 
 #[test]

@@ -50,10 +50,6 @@ fn a_selector_waits_for_the_label_that_a_template_adds() {
     job(&team, "fleet").is_refused(&["would be removed from", HALF, "/clusters"]).omits("may not get");
     targets(&team, "env: live, tier: live").gives(0, &["1 changed"]);
     team.apply("").gives(0, &["1 changed"]);
-
-    team.release("web", &selector("zone"));
-    team.repository.commit("Only change the files of this set");
-    job(&team, "fleet").gives(0, &["1 changed"]);
 }
 
 #[test]
@@ -84,6 +80,9 @@ fn a_target_waits_for_the_job_of_a_generated_release() {
     releases("").gives(0, &["1 created"]);
     target(&team, "test", "");
     grow(&team, "medium");
+    // The script may read the Targets' files.
+    clusters(&team).is_refused(&["/test", HALF]);
+    releases("").gives(0, &[]);
     clusters(&team).gives(0, &["1 created, 1 changed"]);
 
     team.repository.write("input.txt", "An override for production");
@@ -95,6 +94,27 @@ fn a_target_waits_for_the_job_of_a_generated_release() {
     clusters(&team).is_refused(&["would be installed on", "/edge a different values.size", HALF]);
     releases(&overrides("env")).gives(0, &["1 changed"]);
     clusters(&team).gives(0, &["1 created, 1 changed"]);
+}
+
+#[test]
+fn new_userdata_waits_for_a_job_that_edits_its_chart_in_place() {
+    let Some(team) = Team::new("unseen-dirty") else { return };
+    let chart = |tag: &str| {
+        let text =
+            format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: shop}}\ndata: {{tag: {tag}}}\n");
+        team.repository.write("shop/tag.yaml", text);
+    };
+    team.write("Release", "shop", &format!("chart: {{url: 'file://../shop'}}, {SIZED}"));
+    chart("none");
+    grow(&team, "small");
+    clusters(&team).gives(0, &[]);
+    chart("a");
+    team.apply(&format!("--allow-dirty {}", team.push_flags())).gives(0, &["1 created"]);
+
+    chart("none");
+    team.repository.write("tag.txt", "b");
+    grow(&team, "large");
+    clusters(&team).is_refused(&["a different values.size", HALF]);
 }
 
 #[test]
@@ -122,7 +142,7 @@ fn a_generated_selector_is_not_renamed_with_targets_that_the_account_cannot_read
         team.merge()
     };
     commit("env").gives(0, &["1 created"]);
-    commit("tier").is_refused(&["also changes input.txt"]);
+    commit("tier").is_refused(&["and input.txt"]);
 }
 
 #[test]

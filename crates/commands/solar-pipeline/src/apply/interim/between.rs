@@ -8,15 +8,16 @@ use solar_core::profile;
 use solar_core::store::cache::Cache;
 
 use super::objects::Objects;
+use super::stored::Stored;
 use super::{EARLIER_FIRST, may_matter, reads_differently};
-use crate::apply::other_sets::{Doubts, OtherSets};
+use crate::apply::other_sets::{Doubts, OtherSets, Visible};
 use crate::effect::Edit;
 use crate::interim::{self, Moment};
 
 const OTHER_FIRST: &str = "Run the job of that set for this commit first, and then repeat this one";
-const APART: &str = "This account cannot read those Targets, so it cannot see whether their job has run. Change them in a commit of \
-                     their own, and let each job end before the next. For a rename, add the new label, change the Release, and \
-                     remove the old label";
+const APART: &str = "This account cannot read those objects, so it cannot see whether their job has run. Take that commit back, and \
+                     change Targets and Releases in commits of their own. Let each job end before the next commit. For a rename, \
+                     add the new label, change the Release, and remove the old label";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
                       remove them";
 
@@ -44,18 +45,31 @@ pub(super) fn before_jobs(cache: &Cache, sets: &BTreeSet<String>, states: [&Obje
         .collect()
 }
 
-/// Returns the danger for an account that may not read all Targets, and so cannot see whether their job has run.
-pub(super) async fn without_targets(
+/// Returns the danger if the account may not read the other half of the commit. `homes` are the namespaces of the `edits`.
+pub(super) async fn unreadable(
     others: &mut OtherSets<'_>,
-    stored: &Objects,
+    (stored, homes): (&Stored<'_>, &BTreeSet<Arc<str>>),
     edits: &[&Edit<'_>],
 ) -> Result<Option<String>, String> {
-    let needs_targets = |it: &Edit<'_>| it.key.kind != "Target" && (may_matter(it) || reads_differently(it));
-    let Some(Edit { key, .. }) = edits.iter().find(|it| needs_targets(it)) else { return Ok(None) };
-    let visible = stored.targets.keys().map(|it| &*it.name).collect();
-    Ok(others.unseen_change(&visible).await?.map(|what| {
-        format!("the effect of {key} depends on the Targets, and its commit also changes {what}. {APART}")
-    }))
+    let (releases, mut visible) = (stored.objects.releases.keys().map(|it| ("Release", it)), Visible::new());
+    for (kind, it) in stored.selection.keys().map(|(kind, it)| (*kind, it)).chain(releases) {
+        visible.entry((kind, &it.name)).or_default().insert(&it.namespace);
+    }
+    let (targets, rest): (Vec<&Edit<'_>>, Vec<_>) = edits.iter().partition(|it| it.key.kind == "Target");
+    let refusal =
+        |Edit { key, .. }: &Edit<'_>, what| format!("one commit changes both {key} and {what}. {APART}");
+    // A team without bindings does not even see the namespace of its Targets.
+    let sees_none = stored.objects.targets.is_empty() && targets.is_empty();
+    if (sees_none || stored.lacks_targets(homes))
+        && let Some(edit) = rest.iter().find(|it| may_matter(it) || reads_differently(it))
+        && let Some(what) = others.unseen_target(&visible).await?
+    {
+        return Ok(Some(refusal(edit, what)));
+    }
+    let Some(edit) = targets.iter().find(|it| stored.lacks_releases() && may_matter(it)) else {
+        return Ok(None);
+    };
+    Ok(others.unseen_release(&visible).await?.map(|what| refusal(edit, what)))
 }
 
 /// Describes what the step between two `states` does to Targets, where that may depend on a change of the `doubtful` objects.
@@ -97,8 +111,9 @@ pub(super) fn in_doubt(
     for (set, objects) in doubts {
         found.extend(changes(cache, objects, states).into_iter().map(|it| {
             format!(
-                "{it}. That may be half of a change, because this job cannot tell what set {set} has yet to apply. {OTHER_FIRST}{}. \
-                 If that job is refused, too, change one set in each commit, and add new labels before you remove the old ones",
+                "{it}. That may be half of a change, because the commit does not show what set {set} has yet to apply, as when a \
+                 script or a pipe feeds it. {OTHER_FIRST}{}. If that job is refused, too, change one set in each commit, and add new \
+                 labels before you remove the old ones",
                 others.caveat(set)
             )
         }));

@@ -100,11 +100,7 @@ async fn dangers(
         whole.releases.extend(release.map(|it| (name, it)));
     }
     if let Some(others) = &mut others {
-        // A team without bindings does not even see the namespace of its Targets.
-        let sees_none = before.targets.is_empty() && edits.iter().all(|it| it.key.kind != "Target");
-        if (sees_none || stored.lacks_targets(&homes))
-            && let Some(found) = between::without_targets(others, before, &edits).await?
-        {
+        if let Some(found) = between::unreadable(others, (&stored, &homes), &edits).await? {
             return Ok(vec![found]);
         }
         whole = whole.with(&others.selection(selection).await?);

@@ -21,8 +21,8 @@ pub(super) struct Stored<'a> {
     pub revisions: Revisions,
     /// The Targets, and the Profiles and bindings that are among the `objects`.
     pub selection: ByName,
-    /// The namespaces whose Targets the account may not list.
-    closed: BTreeSet<Arc<str>>,
+    /// The kinds that the account may not list, each with the namespace.
+    closed: BTreeSet<(&'static str, Arc<str>)>,
 }
 
 impl<'a> Stored<'a> {
@@ -53,8 +53,8 @@ impl<'a> Stored<'a> {
             let source = Source::new(job.client.clone(), Some(namespace));
             source.list(kinds, &keep).await;
             for (query, answer) in &source.into_snapshot().answers {
-                if query.kind == "Target" && matches!(answer, Err(Gap::Forbidden(_))) {
-                    this.borrow_mut().closed.insert(namespace.clone());
+                if matches!(answer, Err(Gap::Forbidden(_))) {
+                    this.borrow_mut().closed.insert((query.kind, namespace.clone()));
                 }
                 if let Some(gap) =
                     answer.as_ref().err().filter(|it| !matches!(it, Gap::Forbidden(_) | Gap::Undefined))
@@ -72,7 +72,13 @@ impl<'a> Stored<'a> {
     /// Returns whether the account may not list the Targets in one of its `homes`, or those of a binding.
     pub fn lacks_targets(&self, homes: &BTreeSet<Arc<str>>) -> bool {
         let bindings = &self.snapshot.cache.release_bindings;
-        self.closed.iter().any(|it| homes.contains(it) || bindings.count(&IndexKey::Into(it.clone())) > 0)
+        let mut closed = self.closed.iter().filter(|(kind, _)| *kind == "Target");
+        closed.any(|(_, it)| homes.contains(it) || bindings.count(&IndexKey::Into(it.clone())) > 0)
+    }
+
+    /// Returns whether the account may not list the Releases of some team that uses its Targets.
+    pub fn lacks_releases(&self) -> bool {
+        self.closed.iter().any(|(kind, _)| *kind == "Release")
     }
 
     /// Reads the Releases in the `namespaces`, and those of the teams that use their Targets. Returns the namespaces of both.

@@ -32,7 +32,7 @@ pub(super) struct Changes<'a> {
 pub(super) enum Next {
     Same,
     Changed(Arc<Release>),
-    /// The commit does not explain the difference from the stored Release, so a script may change the manifest.
+    /// It comes from uncommitted files, or the commit does not explain a difference. So a script may change its files.
     Unknown,
 }
 
@@ -69,8 +69,9 @@ pub(super) fn next(
     let has_new_chart = *is_rebuilt || is_touched && recent.may_touch(&inputs);
     let was_dirty = stored.annotations().get(SOURCE_COMMIT_ANNOTATION).is_some_and(|it| it.ends_with(DIRTY));
     match edited((stored, stamp), &outline, has_new_chart) {
+        _ if was_dirty => Next::Unknown,
         Some(next) if next.spec == stored.spec && next.annotations() == stored.annotations() => Next::Same,
-        Some(next) if is_touched && !was_dirty => Next::Changed(Arc::new(next)),
+        Some(next) if is_touched => Next::Changed(Arc::new(next)),
         _ => Next::Unknown,
     }
 }

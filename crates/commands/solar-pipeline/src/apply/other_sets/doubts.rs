@@ -26,16 +26,6 @@ fn is_stamped(stamp: &Stamp, manifest: &Value) -> bool {
 }
 
 impl OtherSets<'_> {
-    /// Returns whether the input of a set may have changed since `commit`. A script may read any file, except those of this run.
-    async fn may_lag(&mut self, commit: Option<&str>) -> Result<bool, String> {
-        let Some(commit) = commit else { return Ok(true) };
-        Ok(match self.since(commit).await? {
-            Since::Nothing => false,
-            Since::Files(files) => !files.iter().all(|it| self.is_own(it)),
-            Since::Unknown => true,
-        })
-    }
-
     /// Returns whether the object with `stamp` comes from this repository, but no manifest shows its next state.
     async fn lacks_manifest(
         &mut self,
@@ -73,7 +63,7 @@ impl OtherSets<'_> {
         selection: &ByName,
         releases: &BTreeMap<ObjectName, Arc<Release>>,
     ) -> Result<Doubts, String> {
-        let (mut all, mut lagging) = (Doubts::new(), BTreeMap::new());
+        let mut all = Doubts::new();
         let selection = selection.iter().filter_map(|(key, it)| Some((key.clone(), Stamp::of(it)?)));
         let generated = self
             .generated
@@ -87,10 +77,16 @@ impl OtherSets<'_> {
                 (Standing::Unknown(_), "Release") => source_commit(&releases[&key.1]).map(str::to_owned),
                 (Standing::Unknown(_), _) => None,
             };
-            if !lagging.contains_key(&last) {
-                lagging.insert(last.clone(), self.may_lag(last.as_deref()).await?);
-            }
-            if lagging[&last] && (key.0 == "Release" || self.lacks_manifest(&key, &stamp).await?) {
+            // A script may read any file, also those of this run.
+            let lags = match last {
+                Some(commit) => match self.since(&commit).await? {
+                    Since::Nothing => false,
+                    Since::Files(files) => !files.is_empty(),
+                    Since::Unknown => true,
+                },
+                None => true,
+            };
+            if lags && (key.0 == "Release" || self.lacks_manifest(&key, &stamp).await?) {
                 all.entry(stamp.set).or_default().insert(key);
             }
         }

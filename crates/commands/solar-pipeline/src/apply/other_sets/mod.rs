@@ -18,11 +18,12 @@ pub(super) use self::doubts::Doubts;
 use self::kustomized::Output;
 pub(super) use self::selection::ByName;
 use self::selection::{Steps, Written};
+pub(super) use self::unreadable::Visible;
 use super::Job;
 use super::ledger::Ledger;
 use super::manifest::Manifest;
 use crate::git::{Checkout, short};
-use crate::record::{Progress, Record, Set};
+use crate::record::{Key, Progress, Record, Set};
 use crate::stamp::Stamp;
 
 /// What the record of another set says.
@@ -70,6 +71,7 @@ pub(super) struct OtherSets<'a> {
     own_commit: Option<&'a str>,
     /// The kind and the name of each object of the run.
     own: BTreeSet<(&'a str, &'a str)>,
+    keys: BTreeSet<&'a Key>,
     standings: BTreeMap<String, Standing>,
     /// By commit.
     changes: BTreeMap<String, Since>,
@@ -98,6 +100,7 @@ impl<'a> OtherSets<'a> {
             checkout: job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?,
             own_commit: record.last_commit(),
             own: manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect(),
+            keys: manifests.iter().map(|it| &it.key).collect(),
             standings: BTreeMap::new(),
             changes: BTreeMap::new(),
             steps: BTreeMap::new(),
@@ -111,8 +114,9 @@ impl<'a> OtherSets<'a> {
         })
     }
 
-    fn is_other(&self, stamp: &Stamp) -> bool {
-        !stamp.is_spared && stamp.set != self.job.set.to_string()
+    /// Returns whether another set has the object, and this run does not take it over.
+    fn is_other(&self, Stamp { set, key, is_spared, .. }: &Stamp) -> bool {
+        !is_spared && *set != self.job.set.to_string() && !self.keys.contains(key)
     }
 
     /// Returns whether the build of this run depends on `file`, which is a path from the top.
@@ -149,7 +153,10 @@ impl<'a> OtherSets<'a> {
     }
 
     async fn standing_in(&self, record: &Record) -> Result<Standing, String> {
-        let last = record.runs.iter().rfind(|it| it.progress == Progress::Finished && !record.is_by_hand(it));
+        let last = record
+            .runs
+            .iter()
+            .rfind(|it| it.progress == Progress::Finished && (it.prunes || !record.is_by_hand(it)));
         let Some(commit) = last.and_then(|it| it.commit.as_deref()) else {
             return Ok(Standing::Unknown("its record names no commit".to_owned()));
         };

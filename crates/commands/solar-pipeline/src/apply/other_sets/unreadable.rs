@@ -1,81 +1,191 @@
-//! The commit's changes to Targets that the account may not read. It only has git, and cannot see whether their job has run.
+//! The commit's changes to objects that the account may not read. It only has git, and cannot see whether their job has run.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
+use solar_api::GROUP;
+
 use super::{OtherSets, Since};
+use crate::apply::spare;
 use crate::git::Tree;
 
+/// The namespaces in which the account can read an object, by its kind and name.
+pub(in crate::apply) type Visible<'a> = BTreeMap<(&'a str, &'a str), BTreeSet<&'a str>>;
+
+/// The kinds that give Targets their workloads.
+const SELECTING: [&str; 3] = ["Release", "Profile", "ReleaseBinding"];
+
+/// What has changed together with the files of this run.
+struct Together {
+    /// The commit before.
+    start: String,
+    /// The files that this run does not read.
+    files: Vec<PathBuf>,
+    /// Those from which a script probably makes the objects of this run.
+    probably_own: BTreeSet<PathBuf>,
+}
+
+impl Together {
+    /// Returns a changed file among the `inputs`, which are files or folders. A template may read any file.
+    fn find(&self, inputs: &BTreeSet<PathBuf>, has_template: bool) -> Option<&PathBuf> {
+        self.files.iter().find(|file| {
+            file.ancestors().any(|it| inputs.contains(it))
+                || has_template && !self.probably_own.contains(*file)
+        })
+    }
+}
+
+fn is_prose(file: &Path) -> bool {
+    file.extension().is_some_and(|it| it == "md")
+}
+
+/// Returns whether a step changes what Releases read of a Target that exists.
+fn alters((old, new): &(Value, Value)) -> bool {
+    let differs = |path: &&str| old.pointer(path) != new.pointer(path);
+    !old.is_null() && (new.is_null() || ["/metadata/labels", "/spec/userdata"].iter().any(differs))
+}
+
+/// Returns the manifests that are not `visible`. Of several without a namespace, any may be the unseen one.
+fn unseen<'a>(all: &'a [(&'a Path, Value)], visible: &Visible<'_>) -> Vec<(&'a Path, &'a Value)> {
+    let id = |it: &'a Value| {
+        (it["kind"].as_str().unwrap_or_default(), it["metadata"]["name"].as_str().unwrap_or_default())
+    };
+    let mut files = BTreeMap::<_, BTreeSet<_>>::new();
+    for (file, manifest) in all {
+        files.entry(id(manifest)).or_default().insert(file);
+    }
+    let is_seen = |it: &'a Value| {
+        visible.get(&id(it)).is_some_and(|namespaces| match it["metadata"]["namespace"].as_str() {
+            Some(namespace) => namespaces.contains(namespace),
+            None => files[&id(it)].len() <= namespaces.len(),
+        })
+    };
+    all.iter().filter(|(_, it)| !is_seen(it)).map(|(file, it)| (*file, it)).collect()
+}
+
 impl OtherSets<'_> {
-    /// Returns the commit before the changes of this run. A job with a path filter has skipped the commits up to that one.
-    /// `selecting` are the files with selectors.
-    async fn start(&self, own: &str, selecting: &BTreeSet<PathBuf>) -> Result<String, String> {
-        let origin = self.job.origin;
-        let paths: Vec<_> = if origin.read.has_generated || origin.uncommitted.is_some() {
-            selecting.iter().filter_map(|it| it.to_str()).collect()
-        } else {
-            origin.paths.iter().map(|it| it.trim_end_matches("/**")).collect()
-        };
-        Ok(self.checkout.before_change(own, &paths).await?.unwrap_or_else(|| own.to_owned()))
-    }
-
-    /// Returns the inputs of the kustomizations that read one of the `files`.
-    async fn beside(&self, files: &BTreeSet<&PathBuf>) -> Result<BTreeSet<PathBuf>, String> {
-        let all = self.checkout.files().await?;
-        if self.checkout.is_sparse().await? {
-            let is_kustomized = files.iter().flat_map(|it| it.ancestors()).any(|folder| {
-                all.iter().any(|it| solar_build::kustomized_folder(Path::new(it)) == Some(folder))
-            });
-            return Ok(all
-                .iter()
-                .map(PathBuf::from)
-                .filter(|it| is_kustomized && solar_build::is_manifest(it))
-                .collect());
-        }
-        let folders: Vec<_> =
-            all.iter().filter_map(|it| solar_build::kustomized_folder(Path::new(it))).collect();
-        let inputs = solar_build::kustomization_inputs(&self.checkout.top, &folders)?;
-        Ok(inputs.into_iter().filter(|all| all.iter().any(|it| files.contains(it))).flatten().collect())
-    }
-
-    /// Names a Target that is not among the `visible` ones, and that changes together with the files of this run. If a kustomization
-    /// or a template makes the Targets, it names a changed file that may go into them.
-    pub async fn unseen_change(&mut self, visible: &BTreeSet<&str>) -> Result<Option<String>, String> {
+    /// Returns `None` if only the files of this run have changed. A job with a path filter has skipped the commits before the first
+    /// that changes them. If a script feeds this run, its files are those with the `word`.
+    async fn together(&mut self, word: &str) -> Result<Option<Together>, String> {
         let (Some(own), Since::Files(recent)) = (self.own_commit, self.recent().await?) else {
             return Ok(None);
         };
-        if recent.iter().all(|it| self.is_own(it)) {
-            return Ok(None);
+        let (origin, mut probably_own) = (self.job.origin, BTreeSet::new());
+        let paths: Vec<_> = if origin.read.has_generated || origin.uncommitted.is_some() {
+            probably_own = self.checkout.files_with(&[word], Tree::Commit).await?;
+            recent.iter().map(String::as_str).filter(|it| probably_own.contains(Path::new(it))).collect()
+        } else {
+            origin.paths.iter().map(|it| it.trim_end_matches("/**")).collect()
+        };
+        let start = self.checkout.before_change(own, &paths).await?.unwrap_or_else(|| own.to_owned());
+        let others = self.checkout.changed(&start, "HEAD").await?.into_iter().filter(|it| !self.is_own(it));
+        let files: Vec<_> = others.map(PathBuf::from).filter(|it| !is_prose(it)).collect();
+        Ok((!files.is_empty()).then_some(Together { start, files, probably_own }))
+    }
+
+    /// Returns the inputs of the kustomizations that read one of the `files`.
+    async fn beside(&self, files: &BTreeSet<PathBuf>) -> Result<BTreeSet<PathBuf>, String> {
+        if files.is_empty() {
+            return Ok(BTreeSet::new());
         }
-        let mut selecting = self.checkout.files_with(&["targetSelector"], Tree::Commit).await?;
-        selecting.retain(|file| recent.iter().any(|it| file == Path::new(it)));
-        let start = self.start(own, &selecting).await?;
-        for ((kind, name, _), steps) in self.steps(Some(&start)).await? {
-            let differs = |(old, new): &(serde_json::Value, serde_json::Value)| {
-                !old.is_null()
-                    && (new.is_null()
-                        || ["/metadata/labels", "/spec/userdata"]
-                            .iter()
-                            .any(|it| old.pointer(it) != new.pointer(it)))
-            };
-            if kind == "Target" && !visible.contains(&*name) && steps.iter().any(differs) {
+        let all = self.checkout.files().await?;
+        let folders: Vec<_> =
+            all.iter().filter_map(|it| solar_build::kustomized_folder(Path::new(it))).collect();
+        // A sparse checkout may lack the kustomization, which could then read any manifest.
+        let is_lacking = |it: &&Path| !solar_build::has_kustomization(&self.checkout.top.join(it));
+        if folders.iter().any(|folder| files.iter().any(|it| it.starts_with(folder)) && is_lacking(folder)) {
+            return Ok(all.iter().map(PathBuf::from).filter(|it| solar_build::is_manifest(it)).collect());
+        }
+        let inputs = solar_build::kustomization_inputs(&self.checkout.top, &folders)?;
+        Ok(inputs.into_iter().filter(|it| !it.is_disjoint(files)).flatten().collect())
+    }
+
+    /// Names a Target that is not `visible`, and changes together with the files of this run. If a kustomization or a template makes
+    /// the Targets, it names a changed file that may go into them.
+    pub async fn unseen_target(&mut self, visible: &Visible<'_>) -> Result<Option<String>, String> {
+        let Some(together) = self.together("targetSelector").await? else { return Ok(None) };
+        let is_unseen = |kind: &str, name: &str| kind == "Target" && !visible.contains_key(&(kind, name));
+        for ((kind, name, _), steps) in self.steps(Some(&together.start)).await? {
+            if is_unseen(kind, &name) && steps.iter().any(alters) {
                 return Ok(Some(format!("Target {name}")));
             }
         }
         let written = self.written().await?;
-        let unseen = written
-            .manifests
-            .iter()
-            .filter(|((kind, name), _)| *kind == "Target" && !visible.contains(&**name));
-        let files: BTreeSet<_> = unseen.flat_map(|(_, all)| all).map(|(file, _)| file).collect();
-        let inputs = if files.is_empty() { BTreeSet::new() } else { self.beside(&files).await? };
-        let may_be_input = |file: &PathBuf| {
-            let is_prose = file.extension().is_some_and(|it| it == "md");
-            inputs.contains(file) && !files.contains(file)
-                || written.templates.contains("Target") && !is_prose && !selecting.contains(file)
+        let unseen = written.manifests.iter().filter(|((kind, name), _)| is_unseen(kind, name));
+        let files = unseen.flat_map(|(_, all)| all).map(|(file, _)| file.clone()).collect();
+        let inputs = &self.beside(&files).await? - &files;
+        let found = together.find(&inputs, written.templates.contains("Target"));
+        Ok(found.map(|it| format!("{}, which may go into Targets", it.display())))
+    }
+
+    /// Names a file that changes together with those of this run, and may go into a Release, a Profile or a binding that is not
+    /// `visible`.
+    pub async fn unseen_release(&mut self, visible: &Visible<'_>) -> Result<Option<String>, String> {
+        let Some(together) = self.together("kind: Target").await? else { return Ok(None) };
+        let (checkout, start, mut texts) = (self.checkout, &together.start, Vec::new());
+        let files = checkout.files_with(&SELECTING, Tree::Commit).await?;
+        for file in files.intersection(&checkout.files_with(&[GROUP], Tree::Commit).await?) {
+            texts.push((file.clone(), checkout.text(file).await?));
+        }
+        // The commit may have deleted the manifest.
+        for file in checkout.changed_with(start, start, &SELECTING).await? {
+            texts.push((PathBuf::from(&file), checkout.text_in(start, file.as_ref()).await?));
+        }
+        let is_selecting = |it: &Value| {
+            it["apiVersion"].as_str().is_some_and(|it| it.starts_with(GROUP))
+                && SELECTING.iter().any(|kind| it["kind"] == *kind)
         };
-        let changed = self.checkout.changed(&start, "HEAD").await?;
-        let found = changed.iter().find(|it| !self.is_own(it) && may_be_input(&PathBuf::from(it)));
-        Ok(found.map(|it| format!("{it}, which may go into Targets")))
+        let (mut all, mut has_template) = (Vec::new(), false);
+        for (file, text) in texts.iter().filter(|(file, _)| !is_prose(file)) {
+            let text = text.as_deref().unwrap_or_default();
+            match solar_input::objects(text) {
+                Ok(objects) => all.extend(objects.into_iter().filter(is_selecting).map(|it| (&**file, it))),
+                Err(_) => {
+                    has_template |=
+                        SELECTING.iter().any(|it| spare::has_field(&spare::words(text), ["kind", it]));
+                }
+            }
+        }
+        let mut unseen = unseen(&all, visible);
+        unseen.retain(|(file, _)| !self.is_own(&file.to_string_lossy()));
+        let mut inputs: BTreeSet<_> = unseen.iter().map(|(file, _)| file.to_path_buf()).collect();
+        inputs.extend(self.beside(&inputs).await?);
+        unseen.retain(|(_, it)| it["kind"] == "Release");
+        for outline in solar_build::outlines(&checkout.top, &unseen)?.into_iter().flatten() {
+            inputs.extend(outline.files.into_iter().chain(outline.chart));
+        }
+        Ok(together
+            .find(&inputs, has_template)
+            .map(|it| format!("{}, which may go into Releases", it.display())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_namesake_of_a_visible_release_may_be_unseen() {
+        let visible: Visible<'_> = [(("Release", "web"), ["fleet"].into())].into();
+        // Each word is a file, with the name and the namespace in it.
+        for (files, expected) in [
+            ("a:web", ""),
+            ("a:api", "a"),
+            ("a:web:fleet b:web:team", "b"),
+            ("a:web:fleet b:web", "b"),
+            ("a:web b:web", "a b"),
+        ] {
+            let written = |word: &'static str| {
+                let parts: Vec<_> = word.split(':').collect();
+                let metadata = json!({ "name": parts[1], "namespace": parts.get(2) });
+                (Path::new(parts[0]), json!({ "kind": "Release", "metadata": metadata }))
+            };
+            let all: Vec<_> = files.split(' ').map(written).collect();
+            let found: Vec<_> = unseen(&all, &visible).iter().map(|it| it.0.display().to_string()).collect();
+            assert_eq!(found.join(" "), expected, "{files}");
+        }
     }
 }
