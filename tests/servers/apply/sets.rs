@@ -345,6 +345,22 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
 }
 
 #[test]
+fn a_later_commit_does_not_hide_the_one_that_was_refused() {
+    let Some(team) = Team::new("sets-later") else { return };
+    let commit = |labels: &str, db: &str| {
+        target(&team, "prod, namespace: platform", labels);
+        team.repository.write("values/live.yaml", format!("db: {db}\n"));
+        team.merge()
+    };
+    let overrides = format!("overrides: [{{{}, valuesFiles: [../values/live.yaml]}}]", selector("env"));
+    team.release("web", &overrides);
+    commit("env: live", "orders").gives(0, &["1 created"]);
+    commit("env: test", "archive").is_refused(&["and Target prod."]);
+    team.release("web", &format!("{overrides}, values: {{image: b}}"));
+    team.merge().is_refused(&["and Target prod."]);
+}
+
+#[test]
 fn an_account_that_cannot_read_a_teams_releases_refuses_a_commit_that_changes_them_too() {
     let Some(team) = Team::new("sets-platform") else { return };
     let from = "from: [{group: solar.opendefense.cloud, kind: Profile, namespace: bakery}]";

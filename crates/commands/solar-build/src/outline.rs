@@ -38,10 +38,8 @@ pub struct Outline {
     pub spec: Value,
     /// The value of the annotation that lists its variants.
     pub variants: Option<String>,
-    /// The values files and the file of defaults, relative to the top of the checkout.
-    pub files: BTreeSet<PathBuf>,
-    /// The files and folders from which its chart is made, also relative to the top.
-    pub chart: BTreeSet<PathBuf>,
+    /// Its values files, its file of defaults, and the files and folders of its chart. They are relative to the top of the checkout.
+    pub inputs: BTreeSet<PathBuf>,
 }
 
 fn with_context<T: Send>(
@@ -99,9 +97,14 @@ fn read(context: &Context<'_>, finder: &mut Finder<'_>, file: &Path, release: &V
     let chart = request.recipe().map(|it| chart_paths(context, it)).unwrap_or_default();
     let outline = request.into_outline();
     let values_files = std::mem::take(&mut *lock(&context.values_files));
-    let files =
-        values_files.iter().map(|it| context.root.show(it)).chain(defaults).map(PathBuf::from).collect();
-    outline.map(|(spec, variants)| Outline { spec, variants, files, chart })
+    let inputs = values_files
+        .iter()
+        .map(|it| context.root.show(it))
+        .chain(defaults)
+        .map(PathBuf::from)
+        .chain(chart)
+        .collect();
+    outline.map(|(spec, variants)| Outline { spec, variants, inputs })
 }
 
 fn chart_paths(context: &Context<'_>, Recipe { folder, objects, .. }: &Recipe) -> BTreeSet<PathBuf> {

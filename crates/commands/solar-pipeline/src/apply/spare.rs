@@ -39,12 +39,12 @@ enum Content<'a> {
 }
 
 /// Returns the words of a text that cannot be parsed, such as a template.
-pub(super) fn words(text: &str) -> Vec<&str> {
+fn words(text: &str) -> Vec<&str> {
     text.split(|it: char| it.is_whitespace() || "\"',:{}".contains(it)).filter(|it| !it.is_empty()).collect()
 }
 
 /// Returns whether the [`words`] have a `field`, which is a key and its value.
-pub(super) fn has_field(words: &[&str], field: [&str; 2]) -> bool {
+fn has_field(words: &[&str], field: [&str; 2]) -> bool {
     words.windows(2).any(|it| it == field)
 }
 

@@ -130,11 +130,11 @@ fn answers(text: &str, depth: usize) -> bool {
         _ if tokens.iter().all(is_plain) || argument(tokens, |it| it.is(&ABSENCES)).is_some() => true,
         _ => argument(tokens, |it| it.is(&CONJUNCTIONS)).is_some_and(|it| answers(it, depth + 1)),
     };
-    depth < MAX_DEPTH
-        && operands(&tokens(text)).all(|values| {
-            values.iter().any(|it| it.is(&COMPARISONS))
-                || values.split(|it| it.is(&["*"])).map(without_modifiers).all(factor)
-        })
+    let operand = |values: &[Token<'_>]| match values.iter().rposition(|it| it.is(&COMPARISONS)) {
+        Some(at) => values.get(at + 1).is_some_and(|it| it.is(&["bool"])),
+        None => values.split(|it| it.is(&["*"])).map(without_modifiers).all(factor),
+    };
+    depth < MAX_DEPTH && operands(&tokens(text)).all(operand)
 }
 
 /// Returns the comparisons whose results are the samples of `text`, each with whether it has `bool`. It looks into the calls of the
@@ -254,6 +254,7 @@ mod tests {
             ("ready * on (pod) group_left (zone) info", measures),
             ("1 - sum(successes) / sum(requests)", counts),
             ("1 - avg(up)", counts),
+            ("(ready == 1) * on (pod) group_left info", counts),
             ("vector(1)", measures),
             ("1", measures),
             ("sum(ready) == bool count(ready)", compares),

@@ -44,7 +44,7 @@ impl Recipe<'_> {
     }
 
     /// Like [`Self::values`], but an unknown `variant` becomes `default`, as it does in the chart.
-    fn effective(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
+    pub(super) fn effective(&self, release: &ObjectName, facts: Facts<'_>) -> Option<Settings> {
         let mut values = self.merged(release, facts)?;
         if self.variants.has(values.get("variant").and_then(|it| it.as_str()).unwrap_or_default())
             == Some(false)

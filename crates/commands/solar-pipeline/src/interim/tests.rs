@@ -235,6 +235,8 @@ fn only_what_all_targets_share_may_change_while_the_other_half_is_unknown() {
     let reads = |key: &str| format!("valuesFromTarget: [{{from: userdata.{key}, to: db}}]");
     let (reads_a, reads_b) = (&*reads("a"), &*reads("b"));
     let shared = |values: &str| format!("{a}, values: {{{values}}}");
+    let variants =
+        |name: &str| format!("valuesFromTarget: [{{from: userdata.a, to: variant}}] | default {name}");
     // The Release and the Target before and after the edit.
     for (releases, targets, expected) in [
         ([a, a], [unbound, ""], "Installed"),
@@ -255,10 +257,11 @@ fn only_what_all_targets_share_may_change_while_the_other_half_is_unknown() {
         ([reads_a, reads_a], ["a: x", "b: x"], ""),
         ([reads_a, reads_a], ["b: x", "a: x"], "db"),
         ([reads_a, reads_b], ["a: x, b: z", "a: x, b: z"], "db"),
+        ([&variants("x"), &variants("z")], ["a: x", "a: x"], "variant"),
         ([&staged("a"), &staged("a")], ["a: live", ""], "Stage"),
         ([&staged("a"), &staged("b")], ["a: live", "a: live"], "Stage"),
     ] {
-        let all = releases.map(|it| with_variants((it, "")));
+        let all = releases.map(|it| with_variants(it.split_once(" | ").unwrap_or((it, ""))));
         let (recipes, bound) =
             (all.each_ref().map(Recipe::of_release), targets.map(|it| (it != unbound).then(|| target(it))));
         let pairs = [0, 1].map(|at| Some((&recipes[at], facts(bound[at].as_ref()?))));

@@ -40,8 +40,10 @@ pub(super) fn change(name: &ObjectName, pairs: [Pair<'_>; 2]) -> Option<Detour> 
         return Some(Detour::Stage);
     }
     // A Target that lacks a required value is held, and keeps what it runs.
-    let mut paths =
-        differing(&before.0.values(name, before.1).unwrap_or_default(), &after.0.values(name, after.1)?);
+    let mut paths = differing(
+        &before.0.effective(name, before.1).unwrap_or_default(),
+        &after.0.effective(name, after.1)?,
+    );
     if !paths.is_empty() && before.1.is_like(&after.1) {
         let [old, new] = [before, after].map(|it| depends_on_target(it.0.spec));
         paths.retain(|it| old(it) || new(it));

@@ -120,7 +120,8 @@ async fn dangers(
     let caveats: String = others.awaited.iter().map(|it| others.caveat(it)).collect();
     found.iter_mut().filter(|_| has_two_jobs).for_each(|it| it.extend([AFTER_ROLLOUT, &caveats]));
     if found.is_empty() {
-        found = between::before_jobs(cache, &others.awaited, states);
+        found
+            .extend(between::before_jobs(cache, &others.awaited, states).into_iter().map(|it| it + &caveats));
     }
     if found.is_empty() {
         let doubts = others.doubts(selection, &before.releases).await?;

@@ -62,11 +62,11 @@ pub(super) fn next(
     (file, mut outline): (PathBuf, Outline),
     Changes { pending, recent, is_rebuilt }: &Changes<'_>,
 ) -> Next {
-    let mut inputs = std::mem::take(&mut outline.files);
-    inputs.extend(std::mem::take(&mut outline.chart).into_iter().chain([file]));
-    let is_touched = *is_rebuilt || pending.may_touch(&inputs);
+    outline.inputs.insert(file);
+    let inputs = &outline.inputs;
+    let is_touched = *is_rebuilt || pending.may_touch(inputs);
     // Older changes do not count: without the set's record, a new comment would seem pending until the Release changes.
-    let has_new_chart = *is_rebuilt || is_touched && recent.may_touch(&inputs);
+    let has_new_chart = *is_rebuilt || is_touched && recent.may_touch(inputs);
     let was_dirty = stored.annotations().get(SOURCE_COMMIT_ANNOTATION).is_some_and(|it| it.ends_with(DIRTY));
     match edited((stored, stamp), &outline, has_new_chart) {
         _ if was_dirty => Next::Unknown,
@@ -113,8 +113,8 @@ mod tests {
                 serde_json::from_value(json!({ "set": "n/s", "key": "Release/n/web", "manifest": "" }))
                     .unwrap();
             stamp.spec = stamp::hashes(&stamp.key, &json!({ "spec": parse(applied) }));
-            let (files, chart) = (["defaults.yaml".into()].into(), ["charts/a".into()].into());
-            let outline = Outline { spec: parse(written), variants: None, files, chart };
+            let inputs = ["defaults.yaml".into(), "charts/a".into()].into();
+            let outline = Outline { spec: parse(written), variants: None, inputs };
             let since = &Since::Files([file.to_owned()].into());
             let changes = Changes { pending: since, recent: since, is_rebuilt: false };
             let is_right = match next((&release(stored), &stamp), ("web.yaml".into(), outline), &changes) {

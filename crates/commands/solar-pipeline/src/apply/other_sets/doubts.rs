@@ -35,6 +35,7 @@ impl OtherSets<'_> {
         if self.built(&stamp.set).await?.get(&stamp.key).is_some_and(|it| it.is_next(stamp)) {
             return Ok(false);
         }
+        // Two checkouts without a remote may be unrelated, and never match here.
         let is_generated_here =
             stamp.generated_in.is_some() && stamp.generated_in == self.job.origin.repository;
         if is_generated_here || self.faults.contains_key(&stamp.set) {

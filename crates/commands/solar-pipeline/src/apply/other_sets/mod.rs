@@ -6,6 +6,7 @@ mod doubts;
 mod kustomized;
 mod releases;
 mod selection;
+mod template;
 mod unreadable;
 
 use std::collections::{BTreeMap, BTreeSet};

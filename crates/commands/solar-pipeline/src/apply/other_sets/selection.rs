@@ -10,8 +10,7 @@ use serde_json::Value;
 use solar_api::GROUP;
 use solar_core::naming::object::ObjectName;
 
-use super::{OtherSets, Standing};
-use crate::apply::spare;
+use super::{OtherSets, Standing, template};
 use crate::git::Tree;
 use crate::stamp::Stamp;
 
@@ -102,12 +101,8 @@ impl OtherSets<'_> {
                 continue;
             }
             let text = checkout.text(file).await?.unwrap_or_default();
-            let Ok(objects) = solar_input::objects(&text) else {
-                written.templates.extend(
-                    KINDS.into_iter().filter(|it| spare::has_field(&spare::words(&text), ["kind", it])),
-                );
-                continue;
-            };
+            written.templates.extend(KINDS.into_iter().filter(|kind| template::makes(&text, kind)));
+            let objects = solar_input::objects(&text).unwrap_or_default();
             // An object with a UID is an export, as for `plan --targets`.
             for ((kind, name, _), object) in
                 identified(objects).filter(|(_, it)| it["metadata"]["uid"].is_null())

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use solar_api::GROUP;
 
-use super::{OtherSets, Since};
-use crate::apply::spare;
+use super::{OtherSets, Since, template};
 use crate::git::Tree;
 
 /// The namespaces in which the account can read an object, by its kind and name.
@@ -71,13 +70,12 @@ impl OtherSets<'_> {
         let (Some(own), Since::Files(recent)) = (self.own_commit, self.recent().await?) else {
             return Ok(None);
         };
-        let (origin, mut probably_own) = (self.job.origin, BTreeSet::new());
-        let paths: Vec<_> = if origin.read.has_generated || origin.uncommitted.is_some() {
-            probably_own = self.checkout.files_with(&[word], Tree::Commit).await?;
-            recent.iter().map(String::as_str).filter(|it| probably_own.contains(Path::new(it))).collect()
-        } else {
-            origin.paths.iter().map(|it| it.trim_end_matches("/**")).collect()
-        };
+        let is_fed = self.job.origin.read.has_generated || self.job.origin.uncommitted.is_some();
+        let probably_own =
+            if is_fed { self.checkout.files_with(&[word], Tree::Commit).await? } else { BTreeSet::new() };
+        let paths = recent.iter().map(String::as_str);
+        let paths: Vec<_> =
+            paths.filter(|it| self.is_own(it) || probably_own.contains(Path::new(it))).collect();
         let start = self.checkout.before_change(own, &paths).await?.unwrap_or_else(|| own.to_owned());
         let others = self.checkout.changed(&start, "HEAD").await?.into_iter().filter(|it| !self.is_own(it));
         let files: Vec<_> = others.map(PathBuf::from).filter(|it| !is_prose(it)).collect();
@@ -139,13 +137,9 @@ impl OtherSets<'_> {
         let (mut all, mut has_template) = (Vec::new(), false);
         for (file, text) in texts.iter().filter(|(file, _)| !is_prose(file)) {
             let text = text.as_deref().unwrap_or_default();
-            match solar_input::objects(text) {
-                Ok(objects) => all.extend(objects.into_iter().filter(is_selecting).map(|it| (&**file, it))),
-                Err(_) => {
-                    has_template |=
-                        SELECTING.iter().any(|it| spare::has_field(&spare::words(text), ["kind", it]));
-                }
-            }
+            has_template |= SELECTING.iter().any(|kind| template::makes(text, kind));
+            let objects = solar_input::objects(text).unwrap_or_default();
+            all.extend(objects.into_iter().filter(is_selecting).map(|it| (&**file, it)));
         }
         let mut unseen = unseen(&all, visible);
         unseen.retain(|(file, _)| !self.is_own(&file.to_string_lossy()));
@@ -153,7 +147,7 @@ impl OtherSets<'_> {
         inputs.extend(self.beside(&inputs).await?);
         unseen.retain(|(_, it)| it["kind"] == "Release");
         for outline in solar_build::outlines(&checkout.top, &unseen)?.into_iter().flatten() {
-            inputs.extend(outline.files.into_iter().chain(outline.chart));
+            inputs.extend(outline.inputs);
         }
         Ok(together
             .find(&inputs, has_template)
