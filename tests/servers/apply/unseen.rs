@@ -118,6 +118,22 @@ fn new_userdata_waits_for_a_job_that_edits_its_chart_in_place() {
 }
 
 #[test]
+fn a_selector_stays_until_a_script_has_made_the_profile_that_replaces_it() {
+    let Some(team) = Team::new("unseen-profile") else { return };
+    let profile =
+        |name| manifest("Profile", name, &format!("releaseRef: {{name: {name}}}, {}", selector("env")));
+    team.write("Target", "prod", TARGET);
+    team.release("api", "");
+    team.release("web", "targetSelector: {}");
+    team.merge().gives(0, &["3 created"]);
+    generated(&team, "clusters", &profile("api")).gives(0, &["1 created"]);
+
+    team.repository.write("input.txt", "api web");
+    team.release("web", "");
+    team.merge().is_refused(&["/web would be removed from", HALF]);
+}
+
+#[test]
 fn another_repository_without_a_remote_holds_back_no_target() {
     let Some(team) = Team::new("unseen-remote") else { return };
     team.repository.git(&["remote", "remove", "origin"]);

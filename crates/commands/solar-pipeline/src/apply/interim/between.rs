@@ -79,21 +79,18 @@ fn changes(
     states @ [before, after]: [&Objects; 2],
 ) -> Vec<String> {
     let is_doubtful = |kind, name: &ObjectName| doubtful.contains(&(kind, name.clone()));
+    // A script that makes Profiles or bindings may add one for any Release of their namespace.
+    let selecting = doubtful.iter().filter(|(kind, _)| matches!(*kind, "Profile" | "ReleaseBinding"));
+    let selecting: BTreeSet<_> = selecting.map(|(_, it)| &it.namespace).collect();
     let mut found = Vec::new();
     for (name, new) in &after.releases {
         let old = before.releases.get(name).map(|it| &**it);
-        let bindings = before
-            .bindings
-            .iter()
-            .filter(|(own, it)| it.release == *name && is_doubtful("ReleaseBinding", own));
-        let named: BTreeSet<_> = bindings.map(|(_, it)| &it.target).collect();
-        let is_for_all = is_doubtful("Release", name)
-            || before.profiles.iter().any(|(own, it)| it.release == *name && is_doubtful("Profile", own));
+        let is_for_all = is_doubtful("Release", name) || selecting.contains(&name.namespace);
         let scope = profile::scope(cache, &name.namespace);
         let [earlier, later] = states.map(|it| it.bound(name, &scope));
         let targets = after.targets.keys().filter_map(|target| {
             let former = before.name_of(&after.facts(target)?).unwrap_or(target);
-            (is_for_all || named.contains(former) || is_doubtful("Target", former))
+            (is_for_all || is_doubtful("Target", former))
                 .then(|| (target, [earlier.get(former).copied(), later.get(target).copied()]))
         });
         found.extend(interim::changes(name, [old.unwrap_or(new), new], targets));
@@ -112,8 +109,8 @@ pub(super) fn in_doubt(
         found.extend(changes(cache, objects, states).into_iter().map(|it| {
             format!(
                 "{it}. That may be half of a change, because the commit does not show what set {set} has yet to apply, as when a \
-                 script or a pipe feeds it. {OTHER_FIRST}{}. If that job is refused, too, change one set in each commit, and add new \
-                 labels before you remove the old ones",
+                 script or a pipe feeds it. {OTHER_FIRST}. If that job is refused, too, change one set in each commit, and add new \
+                 labels before you remove the old ones{}",
                 others.caveat(set)
             )
         }));
