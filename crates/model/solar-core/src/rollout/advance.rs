@@ -30,6 +30,8 @@ const AFTER_RESTORE: SignedDuration = SignedDuration::from_mins(5);
 /// How long the Targets of a first installation must stay the same before it starts. Bindings arrive one by one, and a stage
 /// without Targets would be skipped.
 const FOR_BINDINGS: SignedDuration = SignedDuration::from_secs(10);
+/// How often to look for the end of a removal. A Target without a binding does not tell the Release.
+const DURING_REMOVAL: SignedDuration = SignedDuration::from_secs(10);
 /// How to end the wait for a Target.
 const SKIP: &str = "to continue without a Target, run `rollout skip`";
 
@@ -86,6 +88,9 @@ pub fn advance(
         due: None,
     };
     let mut condition = run.decide();
+    if members.iter().any(|it| it.unbound > 0) {
+        run.until(now, DURING_REMOVAL);
+    }
     condition.message.push_str(&roster.suspended.remark());
     condition.message.push_str(&super::offline::remark(&roster.offline));
     let handout = run.handout(&condition);

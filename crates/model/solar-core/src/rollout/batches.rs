@@ -11,9 +11,6 @@ use super::pick::{is_up_to, position};
 use crate::delivery::reasons::RolloutReason;
 use crate::naming::object::ObjectName;
 
-/// How often to look for the end of a removal. A Target without a binding does not tell the Release.
-const DURING_REMOVAL: SignedDuration = SignedDuration::from_secs(10);
-
 impl<'a> Run<'a> {
     /// Returns the Targets that need a batch, by name. An absent Target takes a place once.
     pub(super) fn queue(&self, at: usize) -> impl Iterator<Item = &'a ObjectName> {
@@ -60,7 +57,6 @@ impl<'a> Run<'a> {
                 let awaited = self.awaited(&pending.iter().copied().collect::<Vec<_>>());
                 let mut what = format!("{}waits in stage {} for {awaited}", self.about_trial(at), stage.name);
                 if let Some(name) = pending.iter().find(|name| self.find(name) == Some(&Position::Unbound)) {
-                    self.until(self.now, DURING_REMOVAL);
                     let _ = write!(what, ". {name} has lost its ReleaseBinding, and still has the Release");
                 }
                 return self.waits(RolloutReason::Progressing, &what);

@@ -58,6 +58,8 @@ pub(crate) struct Members {
     pub(super) checks: BTreeMap<ObjectName, BTreeSet<ObjectName>>,
     /// The number of unchanged Targets.
     pub(super) unchanged: usize,
+    /// The number of unbound Targets.
+    pub(super) unbound: usize,
     /// The Targets to which the revision gives something else than the stable one, with the id of their change.
     changed: BTreeMap<ObjectName, (u64, Fitness)>,
     /// By the id of their change.
@@ -78,6 +80,7 @@ impl Members {
         self.leave_group(name);
         match self.all.remove(name) {
             Some(Position::Unchanged) => self.unchanged -= 1,
+            Some(Position::Unbound) => self.unbound -= usize::from(self.open.remove(name)),
             Some(Position::Offline) => drop(self.offline.remove(name)),
             Some(Position::Done(time)) => drop(self.done.remove(&(time, name.clone()))),
             Some(Position::DoneAnyway) => drop(self.done.remove(&(None, name.clone()))),
@@ -94,6 +97,7 @@ impl Members {
         });
         let Some(position) = position else { return };
         self.unchanged += usize::from(position == Position::Unchanged);
+        self.unbound += usize::from(position == Position::Unbound);
         match position {
             Position::Unchanged => false,
             Position::Offline => self.offline.insert(name.clone()),

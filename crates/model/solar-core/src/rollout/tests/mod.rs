@@ -437,6 +437,16 @@ fn a_revision_that_has_had_no_target_is_stable_but_not_proven() {
 }
 
 #[test]
+fn a_rollout_looks_for_the_end_of_a_removal_in_any_stage() {
+    let stages = plain(json!({}), json!({}));
+    for (fleet, wake_after) in [("f w", None), ("f u", Some(10)), ("fu w", Some(10)), ("u w", Some(10))] {
+        let decision =
+            advance(&stages, open(&stages), &roster(fleet, at(1)), &mut Failures::default(), at(1));
+        assert_eq!(decision.wake_after.map(|it| it.as_secs()), wake_after, "{fleet}");
+    }
+}
+
+#[test]
 fn a_failure_stays_until_its_target_is_healthy_or_skipped() {
     let stages = plain(json!({}), json!({}));
     let failed =
