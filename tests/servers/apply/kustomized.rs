@@ -8,7 +8,7 @@ pub fn overrides(key: &str) -> String {
 }
 
 /// Gives the Target `prod` its labels with a kustomization.
-fn label(team: &Team, labels: &str) {
+pub fn label(team: &Team, labels: &str) {
     target(team, "prod", "");
     let text = format!("{{resources: [prod.yaml], labels: [{{pairs: {{{labels}}}}}]}}");
     team.repository.write("clusters/kustomization.yaml", text);
@@ -163,7 +163,7 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_in_a_kustomization()
     };
     commit("env: live", "env").gives(0, &["1 created"]);
     commit("tier: live", "tier").is_refused(&["and clusters/kustomization.yaml"]);
-    commit("env: live, tier: live", "tier").is_refused(&["commits of their own"]);
+    commit("env: live, tier: live", "tier").is_refused(&["a push of its own"]);
     commit("env: live, tier: live", "env").gives(0, &[]);
     team.repository.write("ci.yaml", "labels: tier\n");
     commit("env: live, tier: live", "tier").gives(0, &["1 changed"]);
@@ -210,4 +210,48 @@ fn a_new_target_waits_while_the_kustomization_of_its_release_fails() {
         "cannot build its kustomization",
         "forgotten.yaml",
     ]);
+}
+
+#[test]
+fn a_selector_waits_for_a_job_that_edits_its_kustomization_in_place() {
+    let Some(team) = Team::new("kustomized-dirty") else { return };
+    let commit = |committed: &str, key: &str| {
+        label(&team, committed);
+        team.repository.write("labels.txt", key);
+        team.release("web", &selector(key));
+        team.repository.commit("Edit");
+    };
+    let edited = |labels: &str| {
+        label(&team, labels);
+        job(&team, "clusters --allow-dirty").gives(0, &[]);
+        team.repository.git(&["checkout", "--", "clusters"]);
+    };
+    commit("zone: a", "env");
+    edited("zone: a, env: live");
+    job(&team, "fleet").gives(0, &["1 created"]);
+
+    commit("zone: b", "tier");
+    job(&team, "fleet").is_refused(&["would be removed from", "may be half of a change"]);
+    edited("zone: b, env: live, tier: live");
+    job(&team, "fleet").gives(0, &["1 changed"]);
+}
+
+#[test]
+fn a_reset_branch_takes_both_halves_back() {
+    let Some(team) = Team::new("kustomized-reset") else { return };
+    let merge = |labels: &str, key: &str| {
+        label(&team, labels);
+        team.release("web", &selector(key));
+        let commit = team.repository.commit("Edit");
+        clusters(&team).gives(0, &[]);
+        job(&team, "fleet").gives(0, &[]);
+        commit
+    };
+    let first = merge("env: live", "env");
+    merge("env: live, tier: live", "tier");
+    merge("tier: live", "tier");
+
+    team.repository.git(&["reset", "--quiet", "--hard", &first]);
+    job(&team, "fleet --allow-other-history").is_refused(&["would be removed from"]);
+    job(&team, "clusters --allow-other-history").is_refused(&["would be removed from"]);
 }

@@ -8,6 +8,7 @@ mod following;
 mod input;
 mod kustomized;
 mod pruning;
+mod pushes;
 mod relay;
 mod remotes;
 mod rights;

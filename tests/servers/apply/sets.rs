@@ -8,9 +8,9 @@ pub fn target(team: &Team, name: &str, labels: &str) {
     team.repository.write(&format!("clusters/{name}.yaml"), text);
 }
 
-/// Runs the job for `path`, whose folder names the set. Its account may read the record of the other set.
+/// Runs the job for `path`, whose folder names the set. Flags may follow. Its account may read the record of the other set.
 pub fn job(team: &Team, path: &str) -> Ended {
-    let (admin, set) = (team.cluster.path("kubeconfig"), path.split('/').next().unwrap());
+    let (admin, set) = (team.cluster.path("kubeconfig"), path.split(['/', ' ']).next().unwrap());
     team.run(&format!("apply -R -f {path} --name {set} --prune --kubeconfig {}", admin.display()))
 }
 
@@ -331,11 +331,11 @@ fn an_account_that_cannot_read_the_targets_refuses_a_rename_from_git_alone() {
     commit("tier: live", "tier");
     team.apply("").is_refused(&["and Target prod."]);
     commit("env: live, tier: live", "tier");
-    team.apply("").is_refused(&["commits of their own"]);
+    team.apply("").is_refused(&["a push of its own"]);
     team.apply("--allow-mixed-state").gives(0, &["1 changed"]);
 
-    // A path filter skips this set's job for the first of these commits.
     commit("tier: live, zone: live", "tier");
+    team.apply("").writes(&[]);
     commit("tier: live, zone: live", "zone");
     team.apply("").gives(0, &["1 changed"]);
 
@@ -380,7 +380,7 @@ fn an_account_that_cannot_read_a_teams_releases_refuses_a_commit_that_changes_th
     };
     commit("env: live", "env", "orders").gives(0, &["1 created"]);
     commit("tier: live", "tier", "orders")
-        .is_refused(&["/prod and bakery/cake.yaml", "commits of their own"]);
+        .is_refused(&["/prod and bakery/cake.yaml", "let the account read them"]);
     commit("env: live, tier: live", "env", "archive").is_refused(&["bakery/live.yaml"]);
     team.repository.write("ci.yaml", "jobs: []\n");
     commit("env: live, tier: live", "env", "orders").gives(0, &["1 changed"]);

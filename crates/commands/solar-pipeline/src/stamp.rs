@@ -28,8 +28,8 @@ pub struct Stamp {
     /// For the controller's kinds: the folder of the kustomization that has made it. The jobs of other sets build that, too.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kustomization: Option<String>,
-    /// For the controller's kinds, if it comes from a pipe or from a file that its commit lacks: the repository, which is empty
-    /// without a remote. The jobs of other sets cannot read the next state of such an object.
+    /// For the controller's kinds, if its commit does not show it, as with a pipe: the repository, which is empty without a
+    /// remote. The jobs of other sets cannot read the next state of such an object.
     #[serde(default, rename = "generatedIn", skip_serializing_if = "Option::is_none")]
     pub generated_in: Option<String>,
     /// Whether the set's files lack the object, but `--prune` has spared it. Another set may then take it over without a flag.

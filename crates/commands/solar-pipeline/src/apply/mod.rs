@@ -264,7 +264,7 @@ impl Job<'_> {
                 self.origin.annotate(&mut object.value);
             }
         }
-        self.origin.mark_generated(&mut manifests).await?;
+        self.origin.mark_generated(&mut manifests, &survey.stored).await?;
         Ok((manifests, survey))
     }
 

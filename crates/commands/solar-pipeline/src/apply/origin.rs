@@ -1,6 +1,6 @@
 //! Where the files of a run come from.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
@@ -10,7 +10,8 @@ use solar_core::rollout::source::DIRTY;
 use super::manifest::{COMMIT, Manifest};
 use crate::fields;
 use crate::git::{self, Checkout, Edit};
-use crate::record::Run;
+use crate::record::{Key, Run};
+use crate::stamp::Stamp;
 
 /// The checkout, the commit and the paths of a run.
 #[derive(Clone, Debug, Default)]
@@ -92,15 +93,33 @@ impl Origin {
         }
     }
 
-    /// Marks the `manifests` whose files the commit lacks.
-    pub(super) async fn mark_generated(&self, manifests: &mut [Manifest]) -> Result<(), String> {
+    /// Marks the `manifests` that the commit does not show: it lacks their files, or their kustomization may have read an
+    /// uncommitted edit. In the second case, an unchanged `stored` object stays unmarked, to avoid a write.
+    pub(super) async fn mark_generated(
+        &self,
+        manifests: &mut [Manifest],
+        stored: &BTreeMap<Key, Value>,
+    ) -> Result<(), String> {
         let may_lack = self.commit.is_some() && (self.read.has_generated || self.uncommitted.is_some());
         let Some(checkout) = self.checkout.as_ref().filter(|_| may_lack) else { return Ok(()) };
-        let committed: BTreeSet<_> = checkout.files().await?.iter().map(|it| checkout.top.join(it)).collect();
-        for Manifest { object, generated_in, .. } in manifests {
+        let committed: BTreeSet<_> =
+            checkout.files("HEAD").await?.iter().map(|it| checkout.top.join(it)).collect();
+        for manifest in manifests {
+            let Manifest { key, object, .. } = &*manifest;
             let start = if object.kustomization.is_some() { &checkout.top } else { Path::new(".") };
-            if !start.join(&object.file).canonicalize().is_ok_and(|it| committed.contains(&it)) {
-                *generated_in = Some(self.repository.clone().unwrap_or_default());
+            let is_lacking = !start.join(&object.file).canonicalize().is_ok_and(|it| committed.contains(&it));
+            let stays_unmarked = |it: Stamp| {
+                it.generated_in.is_none()
+                    && it.kustomization == object.kustomization
+                    && it.manifest == manifest.hash()
+            };
+            // The annotations of a Release already say that its commit was dirty.
+            let may_be_edited = self.uncommitted.is_some()
+                && object.kustomization.is_some()
+                && key.kind != "Release"
+                && !stored.get(key).and_then(Stamp::of).is_some_and(stays_unmarked);
+            if is_lacking || may_be_edited {
+                manifest.generated_in = Some(self.repository.clone().unwrap_or_default());
             }
         }
         Ok(())

@@ -111,27 +111,25 @@ impl Checkout {
         self.text_in("HEAD", file).await
     }
 
-    /// Returns whether the disk may lack files of HEAD.
-    pub(crate) async fn is_sparse(&self) -> Result<bool, String> {
+    /// Returns the disk, unless that may lack files of HEAD. A search of the commit makes a partial clone download them.
+    pub(crate) async fn whole_tree(&self) -> Result<Tree, String> {
         let setting =
             self.ask(async |git| git.ask(&["config", "--bool", "core.sparseCheckout"]).await).await?;
-        Ok(setting.as_deref() == Some("true"))
+        Ok(if setting.as_deref() == Some("true") { Tree::Commit } else { Tree::Disk })
     }
 
-    /// Returns the files of HEAD, from the top.
-    pub(crate) async fn files(&self) -> Result<Vec<String>, String> {
-        let list = ["ls-tree", "-r", "-z", "--name-only", "HEAD"];
+    /// Returns the files of `commit`, from the top.
+    pub(crate) async fn files(&self, commit: &str) -> Result<Vec<String>, String> {
+        let list = ["ls-tree", "-r", "-z", "--name-only", commit];
         let listed = self.ask(async |git| git.ask(&list).await).await?.unwrap_or_default();
         Ok(listed.split_terminator('\0').map(str::to_owned).collect())
     }
 
-    /// Returns the parent of the first commit after `base` that changes one of the `paths`.
-    pub(crate) async fn before_change(&self, base: &str, paths: &[&str]) -> Result<Option<String>, String> {
-        let range = format!("{base}..HEAD");
-        let list = [&["--literal-pathspecs", "rev-list", "--first-parent", &range, "--"], paths].concat();
-        let listed = self.ask(async |git| git.ask(&list).await).await?.unwrap_or_default();
-        let Some(first) = listed.lines().last() else { return Ok(None) };
-        self.resolve(&format!("{first}^")).await
+    /// Returns the last commit of the branch itself that has changed one of the `paths`.
+    pub(crate) async fn last_change(&self, paths: &[&str]) -> Result<Option<String>, String> {
+        let list =
+            [&["--literal-pathspecs", "rev-list", "-1", "--first-parent", "HEAD", "--"], paths].concat();
+        Ok(self.ask(async |git| git.ask(&list).await).await?.filter(|it| !it.is_empty()))
     }
 
     /// Returns the files that differ between two commits, from the top.

@@ -2,6 +2,7 @@
 
 mod branches;
 mod files;
+mod push;
 mod reverts;
 
 use std::path::{Path, PathBuf};

@@ -20,7 +20,7 @@ fn depends_on_target(spec: &ReleaseSpec) -> impl Fn(&str) -> bool + use<> {
     move |path| paths.iter().any(|it| is_within(path, it) || is_within(it, path))
 }
 
-/// Returns the shared values of a Release that some Targets get others for.
+/// Returns the shared values that an override or `valuesFromTarget` replaces on some Targets.
 pub fn fallbacks(spec: &ReleaseSpec) -> Settings {
     let (mut values, depends) =
         (spec.values.as_ref().map(by_path).unwrap_or_default(), depends_on_target(spec));

@@ -10,14 +10,16 @@ use solar_core::store::cache::Cache;
 use super::objects::Objects;
 use super::stored::Stored;
 use super::{EARLIER_FIRST, may_matter, reads_differently};
-use crate::apply::other_sets::{Doubts, OtherSets, Visible};
+use crate::apply::other_sets::{Doubts, OtherSets, Unseen, Visible};
 use crate::effect::Edit;
 use crate::interim::{self, Moment};
 
 const OTHER_FIRST: &str = "Run the job of that set for this commit first, and then repeat this one";
-const APART: &str = "This account cannot read those objects, so it cannot see whether their job has run. Take that commit back, and \
-                     change Targets and Releases in commits of their own. Let each job end before the next commit. For a rename, \
-                     add the new label, change the Release, and remove the old label";
+const APART: &str = "This account cannot read those objects, so it cannot see whether their job has run. Revert both changes. Then give \
+                     each a push of its own, and let both jobs end after each push. For a rename, add the new label, change the \
+                     Release, and remove the old label";
+const OR_READ: &str = ". Or let the account read them: see `solar-controller docs pipelines#accounts`";
+const IF_APPLIED: &str = "If their job has already applied these commits, this change is safe";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
                       remove them";
 
@@ -56,10 +58,12 @@ pub(super) async fn unreadable(
         visible.entry((kind, &it.name)).or_default().insert(&it.namespace);
     }
     let (targets, rest): (Vec<&Edit<'_>>, Vec<_>) = edits.iter().partition(|it| it.key.kind == "Target");
-    let refusal =
-        |Edit { key, .. }: &Edit<'_>, what| format!("one commit changes both {key} and {what}. {APART}");
-    // A team without bindings does not even see the namespace of its Targets.
+    // A team without bindings does not even see the namespace of its Targets, so no right would help it.
     let sees_none = stored.objects.targets.is_empty() && targets.is_empty();
+    let or = if sees_none && !stored.lacks_targets(homes) { "" } else { OR_READ };
+    let refusal = |Edit { key, .. }: &Edit<'_>, Unseen { commits, what }| {
+        format!("{commits} both {key} and {what}. {APART}{or}. {IF_APPLIED}")
+    };
     if (sees_none || stored.lacks_targets(homes))
         && let Some(edit) = rest.iter().find(|it| may_matter(it) || reads_differently(it))
         && let Some(what) = others.unseen_target(&visible).await?

@@ -44,7 +44,7 @@ impl OtherSets<'_> {
         let (written, steps) = (self.written().await?, self.steps_for(&stamp.set).await?);
         let namesakes = written.manifests.get(&(*kind, name.name.to_string())).map_or(&[][..], Vec::as_slice);
         // The stamp names no repository if an older version of `apply` has written it, or a job without a checkout.
-        let is_here = !namesakes.is_empty() || written.templates.contains(kind);
+        let is_here = !namesakes.is_empty() || written.templates.contains_key(kind);
         if !is_here && !matches!(self.standing(&stamp.set).await?, Standing::At(..)) {
             return Ok(false);
         }

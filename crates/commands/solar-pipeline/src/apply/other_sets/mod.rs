@@ -7,6 +7,7 @@ mod kustomized;
 mod releases;
 mod selection;
 mod template;
+mod together;
 mod unreadable;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,12 +20,13 @@ pub(super) use self::doubts::Doubts;
 use self::kustomized::Output;
 pub(super) use self::selection::ByName;
 use self::selection::{Steps, Written};
+pub(super) use self::together::Unseen;
 pub(super) use self::unreadable::Visible;
 use super::Job;
 use super::ledger::Ledger;
 use super::manifest::Manifest;
 use crate::git::{Checkout, short};
-use crate::record::{Key, Progress, Record, Set};
+use crate::record::{Key, Progress, Record, Run, Set};
 use crate::stamp::Stamp;
 
 /// What the record of another set says.
@@ -41,7 +43,7 @@ enum Standing {
 /// What HEAD has changed since a commit.
 #[derive(Clone)]
 enum Since {
-    /// That commit contains HEAD.
+    /// That commit is HEAD, or has overtaken it.
     Nothing,
     /// These files, from the top of the checkout.
     Files(Rc<[String]>),
@@ -62,6 +64,16 @@ impl Since {
             Self::Unknown => !paths.is_empty(),
         }
     }
+}
+
+/// Returns the last commit that the set has applied as a whole.
+fn last_applied(record: &Record) -> Option<&str> {
+    let is_whole = |it: &&Run| it.progress == Progress::Finished && (it.prunes || !record.is_by_hand(it));
+    record.runs.iter().rfind(is_whole)?.commit.as_deref()
+}
+
+fn is_prose(file: &Path) -> bool {
+    file.extension().is_some_and(|it| it == "md")
 }
 
 /// The other sets, as one run sees them from its checkout.
@@ -99,7 +111,7 @@ impl<'a> OtherSets<'a> {
         Some(Self {
             job,
             checkout: job.origin.checkout.as_ref().filter(|_| job.origin.commit.is_some())?,
-            own_commit: record.last_commit(),
+            own_commit: last_applied(record).or(record.last_commit()),
             own: manifests.iter().map(|it| (&*it.key.kind, &*it.key.name)).collect(),
             keys: manifests.iter().map(|it| &it.key).collect(),
             standings: BTreeMap::new(),
@@ -154,11 +166,7 @@ impl<'a> OtherSets<'a> {
     }
 
     async fn standing_in(&self, record: &Record) -> Result<Standing, String> {
-        let last = record
-            .runs
-            .iter()
-            .rfind(|it| it.progress == Progress::Finished && (it.prunes || !record.is_by_hand(it)));
-        let Some(commit) = last.and_then(|it| it.commit.as_deref()) else {
+        let Some(commit) = last_applied(record) else {
             return Ok(Standing::Unknown("its record names no commit".to_owned()));
         };
         let repository = record.guard.as_ref().and_then(|it| it.repository.as_ref());
@@ -175,9 +183,19 @@ impl<'a> OtherSets<'a> {
         if let Some(known) = self.changes.get(commit) {
             return Ok(known.clone());
         }
+        let is_later = async |commit: &str| -> Result<bool, String> {
+            let checkout = self.checkout;
+            Ok(checkout.contains(commit, "HEAD").await? == Some(true)
+                && checkout.contains("HEAD", commit).await? == Some(false))
+        };
+        // If this run goes back, as after a reset of the branch, the other sets must go back, too.
+        let is_abandoned = match self.own_commit {
+            Some(own) => is_later(own).await? && is_later(commit).await?,
+            None => false,
+        };
         let since = match self.checkout.contains(commit, "HEAD").await? {
-            Some(true) => Since::Nothing,
-            Some(false) => Since::Files(self.checkout.changed(commit, "HEAD").await?.into()),
+            Some(true) if !is_abandoned => Since::Nothing,
+            Some(_) => Since::Files(self.checkout.changed(commit, "HEAD").await?.into()),
             None => Since::Unknown,
         };
         self.changes.insert(commit.to_owned(), since.clone());

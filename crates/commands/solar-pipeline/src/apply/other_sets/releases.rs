@@ -23,7 +23,7 @@ type Document = (PathBuf, Value);
 
 /// Where the commit has a Release.
 enum Source {
-    /// In this document. The flag says whether a kustomization gives it that has changed since the set's last commit.
+    /// In this document. The flag is set if its kustomization has changed since the set's last commit.
     Known(Document, bool),
     Deleted,
     Unknown,
@@ -132,7 +132,7 @@ impl OtherSets<'_> {
     }
 
     /// Returns the next state of each `stored` Release that another set has yet to change. A deleted Release is `None`.
-    /// Those whose next state cannot be read are left to [`Self::doubts`].
+    /// [`Self::doubts`] reports those whose next state cannot be read.
     pub async fn releases(
         &mut self,
         stored: &BTreeMap<ObjectName, Arc<Release>>,

@@ -10,8 +10,7 @@ use serde_json::Value;
 use solar_api::GROUP;
 use solar_core::naming::object::ObjectName;
 
-use super::{OtherSets, Standing, template};
-use crate::git::Tree;
+use super::{OtherSets, Since, Standing, is_prose, template};
 use crate::stamp::Stamp;
 
 const KINDS: [&str; 3] = ["Target", "Profile", "ReleaseBinding"];
@@ -28,8 +27,8 @@ pub(in crate::apply) type ByName = BTreeMap<(&'static str, ObjectName), Value>;
 /// The objects of these [`KINDS`] that the commit has, and the run lacks.
 #[derive(Default)]
 pub(super) struct Written {
-    /// The kinds that have a template.
-    pub templates: BTreeSet<&'static str>,
+    /// A template for each kind that has some.
+    pub templates: BTreeMap<&'static str, PathBuf>,
     /// The manifests and their files, by kind and name.
     pub manifests: BTreeMap<(&'static str, String), Vec<(PathBuf, Value)>>,
 }
@@ -87,21 +86,20 @@ impl OtherSets<'_> {
         Ok(all.filter(|((kind, name, _), _)| !self.own.contains(&(*kind, &**name))).collect())
     }
 
-    /// Returns the manifests and templates of other sets. It searches the disk if possible, so that a partial clone downloads nothing.
+    /// Returns the manifests and templates of other sets.
     pub(super) async fn written(&mut self) -> Result<Rc<Written>, String> {
         if let Some(known) = &self.written {
             return Ok(known.clone());
         }
         let (checkout, mut written) = (self.checkout, Written::default());
-        let tree = if checkout.is_sparse().await? { Tree::Commit } else { Tree::Disk };
+        let tree = checkout.whole_tree().await?;
         let files = checkout.files_with(&KINDS, tree).await?;
         for file in files.intersection(&checkout.files_with(&[GROUP], tree).await?) {
-            let is_prose = file.extension().is_some_and(|it| it == "md");
-            if is_prose || self.job.origin.read.files.contains(&checkout.top.join(file)) {
+            if is_prose(file) || self.job.origin.read.files.contains(&checkout.top.join(file)) {
                 continue;
             }
             let text = checkout.text(file).await?.unwrap_or_default();
-            written.templates.extend(KINDS.into_iter().filter(|kind| template::makes(&text, kind)));
+            written.templates.extend(template::kinds(&text, &KINDS).into_iter().map(|it| (it, file.clone())));
             let objects = solar_input::objects(&text).unwrap_or_default();
             // An object with a UID is an export, as for `plan --targets`.
             for ((kind, name, _), object) in
@@ -130,10 +128,10 @@ impl OtherSets<'_> {
     }
 
     /// Compares HEAD with the commit `base`. Finds nothing if the checkout lacks that.
-    pub(super) async fn steps(&self, base: Option<&str>) -> Result<Steps, String> {
+    pub(super) async fn steps(&mut self, base: Option<&str>) -> Result<Steps, String> {
         let (checkout, mut steps) = (self.checkout, Steps::new());
         let Some(base) = base else { return Ok(steps) };
-        if checkout.contains(base, "HEAD").await? != Some(false) {
+        if !matches!(self.since(base).await?, Since::Files(_)) {
             return Ok(steps);
         }
         let mut later = Vec::new();

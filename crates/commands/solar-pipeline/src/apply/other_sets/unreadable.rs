@@ -6,7 +6,8 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use solar_api::GROUP;
 
-use super::{OtherSets, Since, template};
+use super::together::Unseen;
+use super::{OtherSets, is_prose, template};
 use crate::git::Tree;
 
 /// The namespaces in which the account can read an object, by its kind and name.
@@ -14,30 +15,6 @@ pub(in crate::apply) type Visible<'a> = BTreeMap<(&'a str, &'a str), BTreeSet<&'
 
 /// The kinds that give Targets their workloads.
 const SELECTING: [&str; 3] = ["Release", "Profile", "ReleaseBinding"];
-
-/// What has changed together with the files of this run.
-struct Together {
-    /// The commit before.
-    start: String,
-    /// The files that this run does not read.
-    files: Vec<PathBuf>,
-    /// Those from which a script probably makes the objects of this run.
-    probably_own: BTreeSet<PathBuf>,
-}
-
-impl Together {
-    /// Returns a changed file among the `inputs`, which are files or folders. A template may read any file.
-    fn find(&self, inputs: &BTreeSet<PathBuf>, has_template: bool) -> Option<&PathBuf> {
-        self.files.iter().find(|file| {
-            file.ancestors().any(|it| inputs.contains(it))
-                || has_template && !self.probably_own.contains(*file)
-        })
-    }
-}
-
-fn is_prose(file: &Path) -> bool {
-    file.extension().is_some_and(|it| it == "md")
-}
 
 /// Returns whether a step changes what Releases read of a Target that exists.
 fn alters((old, new): &(Value, Value)) -> bool {
@@ -64,30 +41,12 @@ fn unseen<'a>(all: &'a [(&'a Path, Value)], visible: &Visible<'_>) -> Vec<(&'a P
 }
 
 impl OtherSets<'_> {
-    /// Returns `None` if only the files of this run have changed. A job with a path filter has skipped the commits before the first
-    /// that changes them. If a script feeds this run, its files are those with the `word`.
-    async fn together(&mut self, word: &str) -> Result<Option<Together>, String> {
-        let (Some(own), Since::Files(recent)) = (self.own_commit, self.recent().await?) else {
-            return Ok(None);
-        };
-        let is_fed = self.job.origin.read.has_generated || self.job.origin.uncommitted.is_some();
-        let probably_own =
-            if is_fed { self.checkout.files_with(&[word], Tree::Commit).await? } else { BTreeSet::new() };
-        let paths = recent.iter().map(String::as_str);
-        let paths: Vec<_> =
-            paths.filter(|it| self.is_own(it) || probably_own.contains(Path::new(it))).collect();
-        let start = self.checkout.before_change(own, &paths).await?.unwrap_or_else(|| own.to_owned());
-        let others = self.checkout.changed(&start, "HEAD").await?.into_iter().filter(|it| !self.is_own(it));
-        let files: Vec<_> = others.map(PathBuf::from).filter(|it| !is_prose(it)).collect();
-        Ok((!files.is_empty()).then_some(Together { start, files, probably_own }))
-    }
-
     /// Returns the inputs of the kustomizations that read one of the `files`.
     async fn beside(&self, files: &BTreeSet<PathBuf>) -> Result<BTreeSet<PathBuf>, String> {
         if files.is_empty() {
             return Ok(BTreeSet::new());
         }
-        let all = self.checkout.files().await?;
+        let all = self.checkout.files("HEAD").await?;
         let folders: Vec<_> =
             all.iter().filter_map(|it| solar_build::kustomized_folder(Path::new(it))).collect();
         // A sparse checkout may lack the kustomization, which could then read any manifest.
@@ -101,57 +60,71 @@ impl OtherSets<'_> {
 
     /// Names a Target that is not `visible`, and changes together with the files of this run. If a kustomization or a template makes
     /// the Targets, it names a changed file that may go into them.
-    pub async fn unseen_target(&mut self, visible: &Visible<'_>) -> Result<Option<String>, String> {
+    pub async fn unseen_target(&mut self, visible: &Visible<'_>) -> Result<Option<Unseen>, String> {
         let Some(together) = self.together("targetSelector").await? else { return Ok(None) };
         let is_unseen = |kind: &str, name: &str| kind == "Target" && !visible.contains_key(&(kind, name));
-        for ((kind, name, _), steps) in self.steps(Some(&together.start)).await? {
+        for ((kind, name, _), steps) in self.steps(together.start.as_deref()).await? {
             if is_unseen(kind, &name) && steps.iter().any(alters) {
-                return Ok(Some(format!("Target {name}")));
+                return Ok(Some(together.unseen(format!("Target {name}"))));
             }
         }
         let written = self.written().await?;
         let unseen = written.manifests.iter().filter(|((kind, name), _)| is_unseen(kind, name));
-        let files = unseen.flat_map(|(_, all)| all).map(|(file, _)| file.clone()).collect();
+        let files: BTreeSet<_> = unseen.flat_map(|(_, all)| all).map(|(file, _)| file.clone()).collect();
+        let template = written.templates.get("Target").cloned();
+        let Some(start) = &together.start else {
+            return Ok(together.find("Targets", &files, template.as_ref()));
+        };
+        // The commit that brings a repository both its first Targets and its first Releases cannot hurt a workload.
+        if self.own_commit.is_none() {
+            let earlier = self.checkout.files(start).await?;
+            if !earlier.iter().map(Path::new).any(|it| files.contains(it) || template.as_deref() == Some(it))
+            {
+                return Ok(None);
+            }
+        }
         let inputs = &self.beside(&files).await? - &files;
-        let found = together.find(&inputs, written.templates.contains("Target"));
-        Ok(found.map(|it| format!("{}, which may go into Targets", it.display())))
+        Ok(together.find("Targets", &inputs, template.or(self.script(&files).await?).as_ref()))
     }
 
     /// Names a file that changes together with those of this run, and may go into a Release, a Profile or a binding that is not
     /// `visible`.
-    pub async fn unseen_release(&mut self, visible: &Visible<'_>) -> Result<Option<String>, String> {
+    pub async fn unseen_release(&self, visible: &Visible<'_>) -> Result<Option<Unseen>, String> {
         let Some(together) = self.together("kind: Target").await? else { return Ok(None) };
-        let (checkout, start, mut texts) = (self.checkout, &together.start, Vec::new());
+        let (checkout, mut texts) = (self.checkout, Vec::new());
         let files = checkout.files_with(&SELECTING, Tree::Commit).await?;
         for file in files.intersection(&checkout.files_with(&[GROUP], Tree::Commit).await?) {
             texts.push((file.clone(), checkout.text(file).await?));
         }
         // The commit may have deleted the manifest.
-        for file in checkout.changed_with(start, start, &SELECTING).await? {
-            texts.push((PathBuf::from(&file), checkout.text_in(start, file.as_ref()).await?));
+        if let Some(start) = &together.start {
+            for file in checkout.changed_with(start, start, &SELECTING).await? {
+                texts.push((PathBuf::from(&file), checkout.text_in(start, file.as_ref()).await?));
+            }
         }
         let is_selecting = |it: &Value| {
             it["apiVersion"].as_str().is_some_and(|it| it.starts_with(GROUP))
                 && SELECTING.iter().any(|kind| it["kind"] == *kind)
         };
-        let (mut all, mut has_template) = (Vec::new(), false);
+        let (mut all, mut template) = (Vec::new(), None);
         for (file, text) in texts.iter().filter(|(file, _)| !is_prose(file)) {
             let text = text.as_deref().unwrap_or_default();
-            has_template |= SELECTING.iter().any(|kind| template::makes(text, kind));
+            if !template::kinds(text, &SELECTING).is_empty() {
+                template = Some(file.clone());
+            }
             let objects = solar_input::objects(text).unwrap_or_default();
             all.extend(objects.into_iter().filter(is_selecting).map(|it| (&**file, it)));
         }
         let mut unseen = unseen(&all, visible);
         unseen.retain(|(file, _)| !self.is_own(&file.to_string_lossy()));
         let mut inputs: BTreeSet<_> = unseen.iter().map(|(file, _)| file.to_path_buf()).collect();
+        let template = template.or(self.script(&inputs).await?);
         inputs.extend(self.beside(&inputs).await?);
         unseen.retain(|(_, it)| it["kind"] == "Release");
         for outline in solar_build::outlines(&checkout.top, &unseen)?.into_iter().flatten() {
             inputs.extend(outline.inputs);
         }
-        Ok(together
-            .find(&inputs, has_template)
-            .map(|it| format!("{}, which may go into Releases", it.display())))
+        Ok(together.find("Releases", &inputs, template.as_ref()))
     }
 }
 
