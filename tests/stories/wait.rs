@@ -369,6 +369,51 @@ fn a_missing_grant_fails_and_one_for_an_unreadable_team_is_not_confirmed() {
 }
 
 #[test]
+fn a_changed_target_is_not_confirmed_while_a_team_that_uses_it_is_unreadable() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(TWO, json!({})).await;
+        let from = json!([{ "group": solar_api::GROUP, "kind": "Profile", "namespace": "bakery" }]);
+        let grant = json!({ "from": from, "to": [{ "group": solar_api::GROUP, "kind": "Target" }] });
+        git.sim.server.install(object("ReferenceGrant", "fleet", "team", grant)).unwrap();
+        let forbidden =
+            FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("wait").namespace("bakery");
+        git.sim.server.add_fault(forbidden);
+
+        git.spec("web", replicas(2)).merge(0, "2 installed").await;
+        git.edit("r-1", &moved_to("x")).merge(3, "in namespace bakery").await;
+        git.target("r-2", "running").merge(3, "in namespace bakery").await;
+        git.files.remove("r-2");
+        git.merge(0, "uninstalls nothing").await;
+        let run =
+            git.spec("r-1", json!({ "userdata": { "floor": 2 } })).merge(3, "in namespace bakery").await;
+        git.sim.server.set_faults(FaultPlan::new());
+        git.expect(&run, 0, "No workload is affected").await;
+    });
+}
+
+#[test]
+fn a_shared_object_is_not_confirmed_while_a_namespace_that_uses_it_is_unreadable() {
+    for (from, kind, name, edit) in [
+        ("Target", "Registry", "shared", json!({ "targetPullSecretName": "other" })),
+        ("Release", "ComponentVersion", "web-9", json!({ "tag": "9.9.9" })),
+    ] {
+        on_paused_time(move || async move {
+            let mut git = Pipeline::new(TWO, json!({})).await;
+            let from = json!([{ "group": solar_api::GROUP, "kind": from, "namespace": "bakery" }]);
+            let grant = json!({ "from": from, "to": [{ "group": solar_api::GROUP, "kind": kind }] });
+            git.sim.server.install(object("ReferenceGrant", "fleet", "team", grant)).unwrap();
+            let spec = git.sim.server.objects(kind).next().unwrap()["spec"].take();
+            git.add(kind, name, spec).merge(0, "").await;
+
+            let forbidden =
+                FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("wait").namespace("bakery");
+            git.sim.server.add_fault(forbidden);
+            git.spec(name, edit).merge(3, "in namespace bakery").await;
+        });
+    }
+}
+
+#[test]
 fn apply_waits_while_a_new_api_server_fills_its_cache() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;

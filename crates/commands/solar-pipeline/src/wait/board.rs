@@ -254,7 +254,7 @@ fn add_objects(view: &View<'_>, report: &mut Report) {
         if let Some(object) = objects::watched(key) {
             report.note_verdict(
                 key,
-                objects::processed(view, &object).and(super::hidden::of_grant(view, followed.effect.reach())),
+                objects::processed(view, &object).and(super::shared::judge(view, key, followed)),
             );
         }
         report.notes.extend(

@@ -14,7 +14,6 @@ use super::interest::{Way, Ways};
 use super::report::{Item, WaitState};
 use super::tables::{Counts, Hidden};
 use super::view::View;
-use crate::effect::Reach;
 use crate::record::Key;
 
 /// Returns a hidden namespace in which `release` has lost a binding.
@@ -81,21 +80,4 @@ pub(super) fn judge(view: &View<'_>, name: &ObjectName, ways: &Ways, item: &mut 
         only_renders,
     };
     facts.decide(|what| unknown(what, namespace)).and(removal)
-}
-
-/// Judges a changed ReferenceGrant by the namespaces that it `reaches`, if one cannot be read and has workloads on the Targets.
-pub(super) fn of_grant(view: &View<'_>, reaches: &[Reach]) -> WaitState {
-    let has_workloads = |namespace: &str| {
-        let mut installed = view.cache().render_tasks.iter().flat_map(|it| &it.installs);
-        installed.any(|it| *it.release().namespace == *namespace)
-    };
-    let unseen = reaches.iter().find_map(|reach| match reach {
-        Reach::Grants(from) if view.hidden.contains_key(&**from) && has_workloads(from) => {
-            Some(view.missing_right(from))
-        }
-        _ => None,
-    });
-    unseen.map_or(WaitState::Done, |right| {
-        WaitState::Waiting(format!("Its effect cannot be confirmed without {right}"))
-    })
 }

@@ -7,6 +7,7 @@
 //! | `interest` | which workloads the changes affect |
 //! | `marks` | how far each of them has come on one Target |
 //! | `release`, `hidden` | the result of a Release: from its marks, or from its status if its Targets cannot be read |
+//! | `shared` | the result of an object that an unreadable namespace may use |
 //! | `tables` | what the facts that these two gather mean for a pipeline |
 //! | `view`, `board` | what is watched, and which marks an event outdates |
 //! | `session` | when a result is certain |
@@ -22,6 +23,7 @@ mod objects;
 mod release;
 mod report;
 mod session;
+mod shared;
 mod tables;
 mod view;
 
