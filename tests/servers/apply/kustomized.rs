@@ -254,4 +254,13 @@ fn a_reset_branch_takes_both_halves_back() {
     team.repository.git(&["reset", "--quiet", "--hard", &first]);
     job(&team, "fleet --allow-other-history").is_refused(&["would be removed from"]);
     job(&team, "clusters --allow-other-history").is_refused(&["would be removed from"]);
+
+    // A fresh clone lacks the abandoned commits.
+    team.repository.git(&["update-ref", "-d", "ORIG_HEAD"]);
+    team.repository.git(&["reflog", "expire", "--expire=now", "--all"]);
+    team.repository.git(&["gc", "--quiet", "--prune=now"]);
+    for set in ["fleet", "clusters"] {
+        job(&team, &format!("{set} --allow-other-history"))
+            .is_refused(&["would be removed from", "lacks its last commit"]);
+    }
 }

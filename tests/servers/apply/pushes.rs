@@ -61,7 +61,7 @@ fn the_steps_that_a_refusal_names_complete_a_rename() {
     commit(&team, "env: live", "env");
     team.apply("").gives(0, &["1 created"]);
     commit(&team, "tier: live", "tier");
-    team.apply("").is_refused(&["Revert both changes"]);
+    team.apply("").is_refused(&["revert the change of each job that was refused"]);
     for (labels, key, writes) in [
         ("env: live", "env", &[][..]),
         ("env: live, tier: live", "env", &[]),
@@ -94,7 +94,8 @@ fn the_first_run_of_a_set_waits_for_a_label_of_its_push() {
     team.apply("").is_refused(&["and Target prod."]);
 
     team.repository.commit("Try again");
-    on_gitlab(&team, &refused).is_refused(&["and Target prod."]);
+    on_gitlab(&team, &refused)
+        .is_refused(&[&format!("commit {} changes", &refused[..8]), "clusters/prod.yaml"]);
 
     team.repository.git(&["reset", "--quiet", "--hard", &before]);
     target(&team, "prod", "env: live, tier: live");
@@ -102,6 +103,17 @@ fn the_first_run_of_a_set_waits_for_a_label_of_its_push() {
     commit(&team, "env: live, tier: live", "tier");
     on_gitlab(&team, &before).is_refused(&["and Target prod."]);
     on_gitlab(&team, &labelled).gives(0, &["1 created"]);
+}
+
+#[test]
+fn a_set_that_has_lost_its_record_ignores_later_labels() {
+    let Some(team) = Team::new("push-rebuilt") else { return };
+    target(&team, "prod", "env: live");
+    team.repository.commit("Add the cluster");
+    team.repository.write("src/main.go", "package main\n");
+    let before = commit(&team, "env: live", "env");
+    commit(&team, "env: live, owner: a", "env");
+    on_gitlab(&team, &before).gives(0, &["1 created"]);
 }
 
 #[test]

@@ -15,11 +15,11 @@ use crate::effect::Edit;
 use crate::interim::{self, Moment};
 
 const OTHER_FIRST: &str = "Run the job of that set for this commit first, and then repeat this one";
-const APART: &str = "This account cannot read those objects, so it cannot see whether their job has run. Revert both changes. Then give \
-                     each a push of its own, and let both jobs end after each push. For a rename, add the new label, change the \
-                     Release, and remove the old label";
+const APART: &str = "This account cannot read those objects, so it cannot see whether their job has run. When both jobs have ended, \
+                     revert the change of each job that was refused. Then give each change a push of its own, and let both jobs \
+                     and the rollout end after each push. For a rename, add the new label, change the Release, and remove the \
+                     old label";
 const OR_READ: &str = ". Or let the account read them: see `solar-controller docs pipelines#accounts`";
-const IF_APPLIED: &str = "If their job has already applied these commits, this change is safe";
 const IN_TWO: &str = "use two commits: first keep the old labels, userdata, overrides and variants beside the new ones, and then \
                       remove them";
 
@@ -62,7 +62,7 @@ pub(super) async fn unreadable(
     let sees_none = stored.objects.targets.is_empty() && targets.is_empty();
     let or = if sees_none && !stored.lacks_targets(homes) { "" } else { OR_READ };
     let refusal = |Edit { key, .. }: &Edit<'_>, Unseen { commits, what }| {
-        format!("{commits} both {key} and {what}. {APART}{or}. {IF_APPLIED}")
+        format!("{commits} both {key} and {what}. {APART}{or}")
     };
     if (sees_none || stored.lacks_targets(homes))
         && let Some(edit) = rest.iter().find(|it| may_matter(it) || reads_differently(it))

@@ -99,10 +99,9 @@ async fn dangers(
         whole.releases.remove(&name);
         whole.releases.extend(release.map(|it| (name, it)));
     }
+    let mut unreadable = None;
     if let Some(others) = &mut others {
-        if let Some(found) = between::unreadable(others, (&stored, &homes), &edits).await? {
-            return Ok(vec![found]);
-        }
+        unreadable = between::unreadable(others, (&stored, &homes), &edits).await?;
         whole = whole.with(&others.selection(selection).await?);
     }
     let states = [before, &before.edited(&edits), &whole.edited(&edits)];
@@ -119,6 +118,7 @@ async fn dangers(
     let mut found = before_stages((cache, revisions), [&earlier, states[1], states[2]]);
     let caveats: String = others.awaited.iter().map(|it| others.caveat(it)).collect();
     found.iter_mut().filter(|_| has_two_jobs).for_each(|it| it.extend([AFTER_ROLLOUT, &caveats]));
+    found.extend(unreadable);
     if found.is_empty() {
         found
             .extend(between::before_jobs(cache, &others.awaited, states).into_iter().map(|it| it + &caveats));

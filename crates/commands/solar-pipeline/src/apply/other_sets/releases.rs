@@ -89,10 +89,11 @@ impl OtherSets<'_> {
             (Standing::Unknown(_), Some(commit)) => commit.to_owned(),
             _ => return Ok(None),
         };
+        let is_rewritten = self.own_commit.is_some() && matches!(self.recent().await?, Since::Unknown);
         Ok(match self.since(&base).await? {
             Since::Nothing => None,
-            // Without a remote, only the history shows that the repository is the same.
-            Since::Unknown if self.job.origin.repository.is_none() => None,
+            // Without a remote, only an intact history shows whether the repository is the same.
+            Since::Unknown if self.job.origin.repository.is_none() && !is_rewritten => None,
             Since::Files(_) | Since::Unknown => Some(base),
         })
     }

@@ -9,6 +9,9 @@ use solar_core::naming::object::ObjectName;
 
 use super::{OtherSets, is_prose};
 
+/// The commands that probably rewrite the files of a folder. Most others only check them.
+const REWRITERS: [&str; 8] = ["envsubst", "find", "for", "glob", "gomplate", "sed", "yq", "ytt"];
+
 /// Returns whether `manifest` has a placeholder in its name, or in what decides the Targets' values. Workloads have variables of
 /// their own, so the values of a Release do not count.
 fn has_placeholder(manifest: &Value) -> bool {
@@ -35,14 +38,16 @@ pub(super) fn kinds(text: &str, kinds: &[&'static str]) -> Vec<&'static str> {
     kinds.iter().copied().filter(|kind| words.windows(2).any(|it| it == ["kind", kind])).collect()
 }
 
-/// Returns whether a `path` in a script may mean the manifest `file`, or a folder around it. The script may run in any folder.
-fn may_mean(path: &str, file: &Path) -> bool {
+/// Returns whether a `path` in a script may mean the manifest `file`. The script may run in any folder. If its command
+/// `rewrites` files, a folder around the manifest counts, too.
+fn may_mean(path: &str, file: &Path, rewrites: bool) -> bool {
     let is_literal = |it: &&str| !matches!(*it, "" | "." | "..") && !it.contains(['$', '{', '*']);
     let parts = path.split('/').skip_while(|it| !is_literal(it));
     let (known, rest): (PathBuf, _) =
         (parts.clone().take_while(is_literal).collect(), parts.skip_while(is_literal).last());
     // A bare word is too common to name a folder.
-    let may_be_folder = path.contains('/')
+    let may_be_folder = rewrites
+        && path.contains('/')
         && rest.and_then(|it| Path::new(it).extension()).is_none_or(|it| Some(it) == file.extension());
     known != Path::new("")
         && (file.ends_with(&known) || may_be_folder && file.ancestors().any(|it| it.ends_with(&known)))
@@ -61,12 +66,16 @@ fn names(text: &str, manifests: &BTreeSet<PathBuf>) -> bool {
         if first.starts_with('#') || ["paths", "paths-ignore", "changes"].contains(first) {
             return false;
         }
+        let rewrites =
+            words.iter().any(|it| it.rsplit(['.', '/']).next().is_some_and(|it| REWRITERS.contains(&it)));
         let applier = words.iter().position(|it| it.ends_with("solar-controller") || it.ends_with("kubectl"));
         let is_applied = |at: usize| {
             applier.is_some_and(|it| it < at) && ["-f", "--filename", "--targets"].contains(&words[at - 1])
         };
         let paths = (0..words.len()).filter(|at| !is_applied(*at)).map(|at| words[at]);
-        paths.filter(|it| it.contains(['.', '/'])).any(|path| manifests.iter().any(|it| may_mean(path, it)))
+        paths
+            .filter(|it| it.contains(['.', '/']))
+            .any(|path| manifests.iter().any(|it| may_mean(path, it, rewrites)))
     };
     text.replace("\\\r\n", " ").replace("\\\n", " ").lines().any(reads)
 }
@@ -128,7 +137,8 @@ mod tests {
             ("./solar-controller plan -f fleet \\\n  --targets=clusters/site.yaml", false),
             ("kubectl apply -f clusters/site.yaml", false),
             ("paths: ['clusters/**']\nchanges:\n  - clusters/*.yaml", false),
-            ("cat clusters/*.txt clusters/notes/a.yaml; echo clusters", false),
+            ("sed p clusters/*.txt clusters/notes/a.yaml; echo clusters", false),
+            ("script: yamllint clusters/ clusters/*.yaml", false),
             ("helm template -f values/site.yaml -f website.yaml *.yaml", false),
             ("# See clusters/site.yaml", false),
         ] {

@@ -6,10 +6,18 @@ use std::path::{Path, PathBuf};
 use super::{OtherSets, is_prose};
 use crate::git::{Tree, short};
 
+/// Some commits of the branch.
+pub(super) struct Span {
+    /// The commit before them.
+    pub start: String,
+    /// The last of them, unless that is HEAD.
+    pub end: Option<String>,
+}
+
 /// The changes that arrive together with those of this run.
 pub(super) struct Together {
-    /// The commit before them. `None` if the checkout lacks it, so that any file may have changed.
-    pub start: Option<String>,
+    /// `None` if the checkout lacks the start, so that any file may have changed.
+    pub span: Option<Span>,
     /// The changed files that this run does not read.
     files: Vec<PathBuf>,
     /// The files from which a script probably makes the objects of this run.
@@ -26,10 +34,10 @@ pub(in crate::apply) struct Unseen {
 
 impl Together {
     pub fn unseen(&self, what: String) -> Unseen {
-        let commits = match &self.start {
-            Some(start) => format!("the commits since {} change", short(start)),
-            None => "this checkout lacks earlier commits (try `git fetch --unshallow`), which may change"
-                .to_owned(),
+        let commits = match &self.span {
+            Some(Span { end: Some(end), .. }) => format!("commit {} changes", short(end)),
+            Some(Span { start, .. }) => format!("the commits since {} change", short(start)),
+            None => "this checkout lacks earlier commits, so HEAD may change".to_owned(),
         };
         Unseen { commits, what }
     }
@@ -70,42 +78,45 @@ impl OtherSets<'_> {
         checkout.resolve(own).await
     }
 
-    /// Returns the commit before the last change of the set's files, or before the push if that is earlier. So an unrelated push
-    /// does not hide a refusal. Returns HEAD if the repository begins with that change.
-    async fn first_start(&self) -> Result<Option<String>, String> {
+    /// Returns the push that has last changed the files of a set without a record, so that an unrelated push hides no refusal. If
+    /// the CI system does not name that push, its commit stands for it.
+    async fn first_span(&self) -> Result<Option<Span>, String> {
         let checkout = self.checkout;
         let paths = self.job.origin.paths.iter().map(|it| it.trim_end_matches("/**"));
         let paths: Vec<_> = paths.filter(|it| Path::new(it).is_relative()).collect();
-        let last = checkout.last_change(&paths).await?.unwrap_or_else(|| "HEAD".to_owned());
+        let head = self.job.origin.commit.clone().unwrap_or_default();
+        let last = checkout.last_change(&paths).await?.unwrap_or_else(|| head.clone());
         Ok(match (checkout.resolve(&format!("{last}^")).await?, checkout.before_push().await?) {
-            (Some(parent), Some(before)) if checkout.contains(&parent, &before).await? == Some(true) => {
-                Some(before)
+            (_, Some(start)) if checkout.contains(&start, &last).await? == Some(false) => {
+                Some(Span { start, end: None })
             }
-            (None, _) if !checkout.is_shallow().await? => self.job.origin.commit.clone(),
-            (parent, _) => parent,
+            (Some(start), _) => Some(Span { start, end: (last != head).then_some(last) }),
+            (None, _) if checkout.is_shallow().await? => None,
+            // Nothing runs before the first commit of a repository.
+            (None, _) => Some(Span { start: head, end: None }),
         })
     }
 
-    async fn start(&self) -> Result<Option<String>, String> {
+    async fn span(&self) -> Result<Option<Span>, String> {
         match self.own_commit {
-            Some(own) => self.start_after(own).await,
-            None => self.first_start().await,
+            Some(own) => Ok(self.start_after(own).await?.map(|start| Span { start, end: None })),
+            None => self.first_span().await,
         }
     }
 
     /// Returns `None` if only the files of this run have changed. If a script feeds this run, its files are those with the `word`.
     pub(super) async fn together(&self, word: &str) -> Result<Option<Together>, String> {
         let checkout = self.checkout;
-        let mut start = self.start().await?;
-        if start.is_none()
+        let mut span = self.span().await?;
+        if span.is_none()
             && checkout.is_shallow().await?
             && let Some(remote) = checkout.remote().await?
             && checkout.fetch(&remote, &BTreeSet::new(), true).await.is_ok()
         {
-            start = self.start().await?;
+            span = self.span().await?;
         }
-        let changed = match &start {
-            Some(start) => checkout.changed(start, "HEAD").await?,
+        let changed = match &span {
+            Some(Span { start, end }) => checkout.changed(start, end.as_deref().unwrap_or("HEAD")).await?,
             None => checkout.files("HEAD").await?,
         };
         let others = changed.into_iter().filter(|it| !self.is_own(it) && !is_prose(Path::new(it)));
@@ -115,6 +126,6 @@ impl OtherSets<'_> {
         }
         let probably_own =
             if self.is_fed() { checkout.files_with(&[word], Tree::Commit).await? } else { BTreeSet::new() };
-        Ok(Some(Together { start, files, probably_own }))
+        Ok(Some(Together { span, files, probably_own }))
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 use solar_api::GROUP;
 
-use super::together::Unseen;
+use super::together::{Span, Unseen};
 use super::{OtherSets, is_prose, template};
 use crate::git::Tree;
 
@@ -63,7 +63,8 @@ impl OtherSets<'_> {
     pub async fn unseen_target(&mut self, visible: &Visible<'_>) -> Result<Option<Unseen>, String> {
         let Some(together) = self.together("targetSelector").await? else { return Ok(None) };
         let is_unseen = |kind: &str, name: &str| kind == "Target" && !visible.contains_key(&(kind, name));
-        for ((kind, name, _), steps) in self.steps(together.start.as_deref()).await? {
+        let up_to_head = together.span.as_ref().filter(|it| it.end.is_none());
+        for ((kind, name, _), steps) in self.steps(up_to_head.map(|it| &*it.start)).await? {
             if is_unseen(kind, &name) && steps.iter().any(alters) {
                 return Ok(Some(together.unseen(format!("Target {name}"))));
             }
@@ -72,18 +73,17 @@ impl OtherSets<'_> {
         let unseen = written.manifests.iter().filter(|((kind, name), _)| is_unseen(kind, name));
         let files: BTreeSet<_> = unseen.flat_map(|(_, all)| all).map(|(file, _)| file.clone()).collect();
         let template = written.templates.get("Target").cloned();
-        let Some(start) = &together.start else {
-            return Ok(together.find("Targets", &files, template.as_ref()));
-        };
         // The commit that brings a repository both its first Targets and its first Releases cannot hurt a workload.
-        if self.own_commit.is_none() {
-            let earlier = self.checkout.files(start).await?;
+        if let Some(span) = together.span.as_ref().filter(|_| self.own_commit.is_none()) {
+            let earlier = self.checkout.files(&span.start).await?;
             if !earlier.iter().map(Path::new).any(|it| files.contains(it) || template.as_deref() == Some(it))
             {
                 return Ok(None);
             }
         }
-        let inputs = &self.beside(&files).await? - &files;
+        let beside = self.beside(&files).await?;
+        // The steps have shown that the manifests themselves change nothing that Releases read.
+        let inputs = if up_to_head.is_some() { &beside - &files } else { &beside | &files };
         Ok(together.find("Targets", &inputs, template.or(self.script(&files).await?).as_ref()))
     }
 
@@ -97,7 +97,7 @@ impl OtherSets<'_> {
             texts.push((file.clone(), checkout.text(file).await?));
         }
         // The commit may have deleted the manifest.
-        if let Some(start) = &together.start {
+        if let Some(Span { start, .. }) = &together.span {
             for file in checkout.changed_with(start, start, &SELECTING).await? {
                 texts.push((PathBuf::from(&file), checkout.text_in(start, file.as_ref()).await?));
             }
