@@ -7,8 +7,8 @@
 //! | `interest` | which workloads the changes affect |
 //! | `marks` | how far each of them has come on one Target |
 //! | `release`, `hidden` | the result of a Release: from its marks, or from its status if its Targets cannot be read |
-//! | `shared` | the result of an object that an unreadable namespace may use |
 //! | `tables` | what the facts that these two gather mean for a pipeline |
+//! | `shared` | the result of an object that an unreadable namespace may use |
 //! | `view`, `board` | what is watched, and which marks an event outdates |
 //! | `session` | when a result is certain |
 //! | `report` | the output |

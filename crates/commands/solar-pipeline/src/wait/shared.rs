@@ -42,6 +42,7 @@ fn reached(cache: &Cache, (key, followed): (&Key, &Followed), reach: &Reach) -> 
     }
 }
 
+/// Judges a changed object by the unreadable namespaces that it may reach.
 pub(super) fn judge(view: &View<'_>, key: &Key, followed: &Followed) -> WaitState {
     if view.hidden.is_empty() {
         return WaitState::Done;

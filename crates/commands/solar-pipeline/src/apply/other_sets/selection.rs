@@ -27,7 +27,7 @@ pub(in crate::apply) type ByName = BTreeMap<(&'static str, ObjectName), Value>;
 /// The objects of these [`KINDS`] that the commit has, and the run lacks.
 #[derive(Default)]
 pub(super) struct Written {
-    /// A template for each kind that has some.
+    /// One of the templates of each kind.
     pub templates: BTreeMap<&'static str, PathBuf>,
     /// The manifests and their files, by kind and name.
     pub manifests: BTreeMap<(&'static str, String), Vec<(PathBuf, Value)>>,

@@ -81,7 +81,7 @@ fn names(text: &str, manifests: &BTreeSet<PathBuf>) -> bool {
 }
 
 impl OtherSets<'_> {
-    /// Returns a script that names one of the `manifests`. It may rewrite that, however finished it looks.
+    /// Returns a script that names one of the `manifests`. The script may rewrite that manifest, even if it has no placeholder.
     pub(super) async fn script(&self, manifests: &BTreeSet<PathBuf>) -> Result<Option<PathBuf>, String> {
         let words: BTreeSet<_> = manifests.iter().flatten().filter_map(|it| it.to_str()).collect();
         let words = Vec::from_iter(words);
