@@ -10,7 +10,8 @@ use solar_core::naming::object::ObjectName;
 use super::{OtherSets, is_prose};
 
 /// The commands that probably rewrite the files of a folder. Most others only check them.
-const REWRITERS: [&str; 8] = ["envsubst", "find", "for", "glob", "gomplate", "sed", "yq", "ytt"];
+const REWRITERS: [&str; 12] =
+    ["awk", "envsubst", "find", "for", "glob", "gomplate", "perl", "python", "python3", "sed", "yq", "ytt"];
 
 /// Returns whether `manifest` has a placeholder in its name, or in what decides the Targets' values. Workloads have variables of
 /// their own, so the values of a Release do not count.
@@ -132,6 +133,8 @@ mod tests {
             ("yq -i .a=1 clusters/${SITE}.yaml", true),
             ("for file in clusters/*; do", true),
             ("glob('infra/**/*.yaml')", true),
+            ("perl -pi -e s/a/b/ clusters/*.yaml", true),
+            ("python3 render.py clusters/", true),
             ("ytt -f clusters/ | kubectl apply -f -", true),
             ("solar-controller apply -f <(envsubst < clusters/site.yaml)", true),
             ("./solar-controller plan -f fleet \\\n  --targets=clusters/site.yaml", false),
