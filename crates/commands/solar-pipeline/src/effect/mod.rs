@@ -45,6 +45,9 @@ pub struct Effect {
     /// The bindings into other namespaces that the edit may remove.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) bound: Vec<Bound>,
+    /// The other namespaces whose Targets a RegistryBinding had before the edit.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) pulling: Vec<String>,
 }
 
 // A LabelSelector only has strings, but lacks this trait.
@@ -70,6 +73,7 @@ impl Effect {
             earlier: both.map(|(old, new)| Leaves::of(old).changed_in(&Leaves::of(new))).unwrap_or_default(),
             workload: pruned.and_then(|it| it["status"]["effectiveUniqueName"].as_str()).map(str::to_owned),
             bound: Vec::new(),
+            pulling: pulling(edit),
         }
     }
 
@@ -83,11 +87,21 @@ impl Effect {
             self.reach = union(self.reach(), later.reach());
         }
         self.bound = union(&self.bound, &later.bound);
+        self.pulling = union(&self.pulling, &later.pulling);
         self.workload = later.workload.or(self.workload.take());
         if self.earlier.is_empty() {
             self.earlier = later.earlier;
         }
     }
+}
+
+fn pulling(edit: &Edit<'_>) -> Vec<String> {
+    let Some(binding) = edit.before.filter(|_| edit.key.own_kind() == Some("RegistryBinding")) else {
+        return Vec::new();
+    };
+    let selected = binding["status"]["targetNamespaces"].as_array().into_iter().flatten();
+    let all = selected.chain([&binding["spec"]["targetRef"]["namespace"]]).filter_map(Value::as_str);
+    all.filter(|it| !it.is_empty() && *it != edit.key.namespace).map(str::to_owned).collect()
 }
 
 fn union<T: Clone + PartialEq>(one: &[T], other: &[T]) -> Vec<T> {

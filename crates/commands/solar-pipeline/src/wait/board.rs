@@ -134,6 +134,7 @@ impl Board {
         all.extend(rules.iter().filter_map(|it| {
             if let Reach::Grants(from) = it.reach { Some(from.as_str().into()) } else { None }
         }));
+        all.extend(subject.objects.iter().flat_map(|it| super::shared::pulling(cache, it)));
         for Object { kind, name } in subject.objects.keys().filter_map(objects::watched) {
             self.watches.add(kind, &name.namespace);
             all.insert(name.namespace.clone());

@@ -123,9 +123,11 @@ impl Rule<'_> {
             }
             (Reach::Grants(from), _) => {
                 let to_version = stored().map(|it| (release, &it.content.component_version));
-                let of_target = target
-                    .into_iter()
-                    .flat_map(|it| [(release, &it.meta.name), (&it.meta.name, &it.registry)]);
+                let of_target = target.into_iter().flat_map(|it| {
+                    let name = &it.meta.name;
+                    let pulls = registry_binding::of_target(cache, name).into_iter();
+                    pulls.map(move |it| (&it.meta.name, name)).chain([(release, name), (name, &it.registry)])
+                });
                 let is_granted = |(a, b): (&ObjectName, &ObjectName)| {
                     *a.namespace == **from && b.namespace == self.name.namespace
                 };
@@ -189,7 +191,7 @@ fn of_labels(
         it.values_for(&old) != it.values_for(now) || earlier.keys().any(|key| reads(it, "labels", key))
     };
     let name = &target.meta.name;
-    let mut pulls = cache.registry_bindings.by(&IndexKey::Namespace(name.namespace.clone()));
+    let mut pulls = registry_binding::over(cache, &name.namespace);
     let is_changed = contents(cache, release, target).any(differs)
         || pulls.any(|it| it.targets.may_include(name, &old) != it.targets.may_include(name, now));
     if is_changed { &[Way::Surroundings] } else { &[] }

@@ -71,7 +71,7 @@ pub fn of_target<'a>(cache: &'a Cache, target: &ObjectName) -> Vec<&'a Arc<Cache
 
 /// Returns the bindings without `spec.targetRef` that may select Targets of `namespace`, or did until it revoked their
 /// ReferenceGrant. A binding can occur twice.
-pub(super) fn over<'a>(
+pub fn over<'a>(
     cache: &'a Cache,
     namespace: &Arc<str>,
 ) -> impl Iterator<Item = &'a Arc<CachedRegistryBinding>> + use<'a> {
