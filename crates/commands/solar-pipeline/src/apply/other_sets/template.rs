@@ -67,8 +67,11 @@ fn names(text: &str, manifests: &BTreeSet<PathBuf>) -> bool {
         if first.starts_with('#') || ["paths", "paths-ignore", "changes"].contains(first) {
             return false;
         }
-        let rewrites =
-            words.iter().any(|it| it.rsplit(['.', '/']).next().is_some_and(|it| REWRITERS.contains(&it)));
+        // `python -m` starts another program, such as a linter.
+        let rewrites = words.iter().enumerate().any(|(at, it)| {
+            words.get(at + 1) != Some(&"-m")
+                && it.rsplit(['.', '/']).next().is_some_and(|it| REWRITERS.contains(&it))
+        });
         let applier = words.iter().position(|it| it.ends_with("solar-controller") || it.ends_with("kubectl"));
         let is_applied = |at: usize| {
             applier.is_some_and(|it| it < at) && ["-f", "--filename", "--targets"].contains(&words[at - 1])
@@ -141,6 +144,7 @@ mod tests {
             ("kubectl apply -f clusters/site.yaml", false),
             ("paths: ['clusters/**']\nchanges:\n  - clusters/*.yaml", false),
             ("sed p clusters/*.txt clusters/notes/a.yaml; echo clusters", false),
+            ("python3 -m yamllint clusters/", false),
             ("script: yamllint clusters/ clusters/*.yaml", false),
             ("helm template -f values/site.yaml -f website.yaml *.yaml", false),
             ("# See clusters/site.yaml", false),
