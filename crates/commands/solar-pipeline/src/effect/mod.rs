@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use kube::Client;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use solar_core::access::hostname::Hostname;
 use solar_core::naming::object::ObjectName;
 use solar_core::store::table::IndexKey;
 use solar_explain::{Gap, Query, Snapshot};
@@ -48,6 +49,9 @@ pub struct Effect {
     /// The other namespaces whose Targets a RegistryBinding had before the edit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) pulling: Vec<String>,
+    /// The other hostnames that a Registry had before the edit.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) hostnames: Vec<String>,
 }
 
 // A LabelSelector only has strings, but lacks this trait.
@@ -74,6 +78,7 @@ impl Effect {
             workload: pruned.and_then(|it| it["status"]["effectiveUniqueName"].as_str()).map(str::to_owned),
             bound: Vec::new(),
             pulling: pulling(edit),
+            hostnames: Vec::from_iter(former_hostname(edit)),
         }
     }
 
@@ -88,6 +93,7 @@ impl Effect {
         }
         self.bound = union(&self.bound, &later.bound);
         self.pulling = union(&self.pulling, &later.pulling);
+        self.hostnames = union(&self.hostnames, &later.hostnames);
         self.workload = later.workload.or(self.workload.take());
         if self.earlier.is_empty() {
             self.earlier = later.earlier;
@@ -102,6 +108,13 @@ fn pulling(edit: &Edit<'_>) -> Vec<String> {
     let selected = binding["status"]["targetNamespaces"].as_array().into_iter().flatten();
     let all = selected.chain([&binding["spec"]["targetRef"]["namespace"]]).filter_map(Value::as_str);
     all.filter(|it| !it.is_empty() && *it != edit.key.namespace).map(str::to_owned).collect()
+}
+
+fn former_hostname(edit: &Edit<'_>) -> Option<String> {
+    let both = edit.before.zip(edit.after).filter(|_| edit.key.own_kind() == Some("Registry"))?;
+    let [old, new] = [both.0, both.1].map(|it| it["spec"]["hostname"].as_str().map(Hostname::parse));
+    // An invalid hostname has served no workload, and may contain a password.
+    old.filter(|it| Some(it) != new.as_ref() && it.validate().is_ok()).map(|it| it.to_string())
 }
 
 fn union<T: Clone + PartialEq>(one: &[T], other: &[T]) -> Vec<T> {

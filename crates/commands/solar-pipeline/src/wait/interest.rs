@@ -6,7 +6,6 @@ use solar_core::access::hostname;
 use solar_core::delivery::Content;
 use solar_core::naming::object::ObjectName;
 use solar_core::naming::selector;
-use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
@@ -42,12 +41,17 @@ pub(super) struct Rule<'a> {
     pub kind: &'a str,
     pub name: ObjectName,
     pub reach: &'a Reach,
+    /// The former hostnames of a Registry.
+    hostnames: &'a [String],
 }
 
 pub(super) fn rules(subject: &Subject) -> Vec<Rule<'_>> {
     let known = subject.objects.iter().filter(|(key, _)| key.own_kind().is_some() || key.is_core("Secret"));
-    let all = known.flat_map(|(key, it)| it.effect.reach().iter().map(move |reach| (key, reach)));
-    all.map(|(key, reach)| Rule { kind: &key.kind, name: key.object_name(), reach }).collect()
+    let all = known.flat_map(|(key, it)| {
+        let (kind, hostnames) = (&key.kind, &it.effect.hostnames);
+        it.effect.reach().iter().map(move |reach| Rule { kind, name: key.object_name(), reach, hostnames })
+    });
+    all.collect()
 }
 
 impl Rule<'_> {
@@ -74,21 +78,14 @@ impl Rule<'_> {
         let when = |is_so: bool, ways: &'static [Way]| if is_so { ways } else { &[] };
         let stored = || cache.releases.get(release);
         let version = || cache.component_versions.get(&stored()?.content.component_version);
-        let uses = |registry: &CachedRegistry| {
-            let address = registry.hostname.to_string();
-            let is_near = registry.meta.name.namespace == release.namespace
-                || target.is_some_and(|target| {
-                    registry_binding::of_target(cache, &target.meta.name)
-                        .iter()
-                        .any(|it| it.registry == registry.meta.name)
-                });
-            is_near
-                && version()
-                    .is_some_and(|it| it.repositories.keys().any(|it| hostname::is_within(it, &address)))
+        let bindings = || target.into_iter().flat_map(|it| registry_binding::of_target(cache, &it.meta.name));
+        let uses = |name: &ObjectName| {
+            let former = self.hostnames.iter().any(|it| pulls_from(cache, release, it));
+            (name.namespace == release.namespace || bindings().any(|it| it.registry == *name))
+                && cache.registries.get(name).is_some()
+                && (former || may_serve(cache, name, release))
         };
-        let renders_to = |name: &ObjectName| target.is_some_and(|it| it.registry == *name);
-        let needs =
-            |name: &ObjectName| renders_to(name) || cache.registries.get(name).is_some_and(|it| uses(it));
+        let needs = |name: &ObjectName| target.is_some_and(|it| it.registry == *name) || uses(name);
         match (self.reach, self.kind) {
             (Reach::Whole, "Release") => when(self.name == *release, &[Way::Content]),
             (Reach::Overrides(on), _) => {
@@ -109,29 +106,29 @@ impl Rule<'_> {
             (Reach::Whole, "Registry") => when(needs(&self.name), &[Way::Surroundings]),
             (Reach::Access, _) => when(needs(&self.name), &[Way::Access]),
             (Reach::Whole, "Secret") => when(naming(cache, &self.name).any(needs), &[Way::Access]),
-            (Reach::Pulls(registry, _), _) => {
-                // A Registry that is pruned with its binding no longer tells its host.
-                let address =
-                    cache.registries.get(&self.name.sibling(&**registry)).map(|it| it.hostname.to_string());
-                let is_there =
-                    |it: &str| address.as_ref().is_none_or(|address| hostname::is_within(it, address));
-                let pulls = version().is_some_and(|it| it.repositories.keys().any(|it| is_there(it)));
-                when(
-                    pulls && (target.is_some() || self.name.namespace == release.namespace),
-                    &[Way::Surroundings],
-                )
-            }
+            (Reach::Pulls(registry, _), _) => when(
+                may_serve(cache, &self.name.sibling(&**registry), release)
+                    && (target.is_some() || self.name.namespace == release.namespace),
+                &[Way::Surroundings],
+            ),
             (Reach::Grants(from), _) => {
                 let to_version = stored().map(|it| (release, &it.content.component_version));
+                // A team with limits needs a grant for the pull Secret of another namespace's Registry.
+                let mut granted = cache.registries.names().filter(|it| it.namespace == self.name.namespace);
+                let is_for_secret =
+                    *release.namespace == **from && granted.any(|it| may_serve(cache, it, release));
                 let of_target = target.into_iter().flat_map(|it| {
                     let name = &it.meta.name;
-                    let pulls = registry_binding::of_target(cache, name).into_iter();
+                    let pulls = bindings().filter(|it| may_serve(cache, &it.registry, release));
                     pulls.map(move |it| (&it.meta.name, name)).chain([(release, name), (name, &it.registry)])
                 });
                 let is_granted = |(a, b): (&ObjectName, &ObjectName)| {
                     *a.namespace == **from && b.namespace == self.name.namespace
                 };
-                when(of_target.chain(to_version).any(is_granted), &[Way::Surroundings, Way::Removal])
+                when(
+                    is_for_secret || of_target.chain(to_version).any(is_granted),
+                    &[Way::Surroundings, Way::Removal],
+                )
             }
             (Reach::Labels(earlier), _) => target.map_or(&[], |it| of_labels(cache, release, it, earlier)),
             (Reach::Userdata(keys), _) => {
@@ -141,6 +138,19 @@ impl Rule<'_> {
             _ => &[],
         }
     }
+}
+
+/// Returns whether the version of `release` has a repository at `hostname`.
+fn pulls_from(cache: &Cache, release: &ObjectName, hostname: &str) -> bool {
+    let release = cache.releases.get(release);
+    let version = release.and_then(|it| cache.component_versions.get(&it.content.component_version));
+    version.is_some_and(|it| it.repositories.keys().any(|it| hostname::is_within(it, hostname)))
+}
+
+/// Returns whether `registry` may hold a repository of `release`. A Registry that is pruned with its binding no longer tells its host.
+pub(super) fn may_serve(cache: &Cache, registry: &ObjectName, release: &ObjectName) -> bool {
+    let hostname = cache.registries.get(registry).map(|it| it.hostname.to_string());
+    pulls_from(cache, release, &hostname.unwrap_or_default())
 }
 
 /// Returns the Registries that name `secret`.
@@ -191,7 +201,8 @@ fn of_labels(
         it.values_for(&old) != it.values_for(now) || earlier.keys().any(|key| reads(it, "labels", key))
     };
     let name = &target.meta.name;
-    let mut pulls = registry_binding::over(cache, &name.namespace);
+    let mut pulls =
+        registry_binding::over(cache, &name.namespace).filter(|it| may_serve(cache, &it.registry, release));
     let is_changed = contents(cache, release, target).any(differs)
         || pulls.any(|it| it.targets.may_include(name, &old) != it.targets.may_include(name, now));
     if is_changed { &[Way::Surroundings] } else { &[] }

@@ -1,6 +1,7 @@
 //! `wait` only succeeds with evidence, and only fails for what the run has changed.
 
-use std::collections::BTreeMap;
+mod shared;
+
 use std::time::Duration;
 
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
@@ -28,19 +29,6 @@ fn only_in(name: &str, mut values: Value) -> Value {
 
 fn moved_to(ring: &str) -> Value {
     json!({ "metadata": { "labels": { "ring": ring } } })
-}
-
-/// The spec of a ReferenceGrant.
-fn grant(from: &str, namespace: &str, to: &str) -> Value {
-    let group = solar_api::GROUP;
-    json!({ "from": [{ "group": group, "kind": from, "namespace": namespace }], "to": [{ "group": group, "kind": to }] })
-}
-
-/// Takes the rights of `wait` in `namespace` away.
-fn hide(git: &Pipeline, namespace: &str) {
-    git.sim
-        .server
-        .add_fault(FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("wait").namespace(namespace));
 }
 
 /// Applies while no controller runs, which must neither succeed nor fail, and then starts the next one.
@@ -379,119 +367,6 @@ fn a_missing_grant_fails_and_one_for_an_unreadable_team_is_not_confirmed() {
         );
         git.files.remove("team");
         git.merge(3, "Its effect cannot be confirmed").await;
-    });
-}
-
-#[test]
-fn a_changed_target_is_not_confirmed_while_a_team_that_uses_it_is_unreadable() {
-    on_paused_time(|| async {
-        let mut git = Pipeline::new(TWO, json!({})).await;
-        let grant = grant("Profile", "bakery", "Target");
-        git.sim.server.install(object("ReferenceGrant", "fleet", "team", grant)).unwrap();
-        hide(&git, "bakery");
-
-        git.spec("web", replicas(2)).merge(0, "2 installed").await;
-        git.edit("r-1", &moved_to("x")).merge(3, "in namespace bakery").await;
-        git.target("r-2", "running").merge(3, "in namespace bakery").await;
-        git.files.remove("r-2");
-        git.merge(0, "uninstalls nothing").await;
-        let run =
-            git.spec("r-1", json!({ "userdata": { "floor": 2 } })).merge(3, "in namespace bakery").await;
-        git.sim.server.set_faults(FaultPlan::new());
-        git.expect(&run, 0, "No workload is affected").await;
-    });
-}
-
-#[test]
-fn a_shared_object_is_not_confirmed_while_a_namespace_that_uses_it_is_unreadable() {
-    for (from, kind, name, edit) in [
-        ("Target", "Registry", "shared", json!({ "targetPullSecretName": "other" })),
-        ("Release", "ComponentVersion", "web-9", json!({ "tag": "9.9.9" })),
-    ] {
-        on_paused_time(move || async move {
-            let mut git = Pipeline::new(TWO, json!({})).await;
-            let grant = grant(from, "bakery", kind);
-            git.sim.server.install(object("ReferenceGrant", "fleet", "team", grant)).unwrap();
-            let spec = git.sim.server.objects(kind).next().unwrap()["spec"].take();
-            hide(&git, "bakery");
-            git.add(kind, name, spec).merge(3, "in namespace bakery").await;
-            git.spec(name, edit).merge(3, "in namespace bakery").await;
-        });
-    }
-}
-
-/// Has `web` on two Targets, and continues with a set in `platform` that has the Registry of its chart.
-async fn with_registry_in_platform() -> Pipeline {
-    let mut git = Pipeline::new(TWO, json!({})).await;
-    (git.set.namespace, git.files) = ("platform".into(), BTreeMap::new());
-    let registry = json!({ "hostname": "ghcr.io", "targetPullSecretName": "one" });
-    git.add("Registry", "ghcr", registry).merge(0, "No workload is affected").await;
-    git
-}
-
-#[test]
-fn pull_settings_are_followed_into_the_namespace_of_their_targets() {
-    for targets in [json!({ "targetRef": { "name": "c-1", "namespace": "fleet" } }), ring("c")] {
-        on_paused_time(|| async {
-            let mut git = with_registry_in_platform().await;
-            for (from, team) in [("RegistryBinding", "platform"), ("Profile", "bakery")] {
-                git.sim
-                    .server
-                    .install(object("ReferenceGrant", "fleet", team, grant(from, team, "Target")))
-                    .unwrap();
-            }
-            git.add("RegistryBinding", "pull", targets)
-                .spec("pull", json!({ "registryRef": { "name": "ghcr" } }));
-            let mut runs = vec![git.merge(0, "fleet/web: succeeded (1 installed)").await];
-            let other = json!({ "targetPullSecretName": "two" });
-            runs.push(git.spec("ghcr", other).merge(0, "fleet/web: succeeded (1 installed)").await);
-            let expect_doubts = async |git: &Pipeline, runs: &[Which]| {
-                for namespace in ["fleet", "bakery"] {
-                    hide(git, namespace);
-                    for run in runs {
-                        git.expect(run, 3, &format!("in namespace {namespace}")).await;
-                    }
-                    git.sim.server.set_faults(FaultPlan::new());
-                }
-            };
-            expect_doubts(&git, &runs).await;
-
-            git.files.remove("pull");
-            let run = git.apply().await;
-            pass(Duration::from_mins(10)).await;
-            git.expect(&run, 0, "fleet/web: succeeded (1 installed)").await;
-            expect_doubts(&git, &[run]).await;
-        });
-    }
-}
-
-#[test]
-fn a_grant_or_a_label_that_brings_pull_settings_from_another_namespace_is_followed() {
-    on_paused_time(|| async {
-        let mut git = Pipeline::new(TWO, json!({})).await;
-        let mut binding = ring("c");
-        binding["registryRef"] = json!({ "name": "ghcr" });
-        let registry = json!({ "hostname": "ghcr.io", "targetPullSecretName": "one" });
-        git.sim.server.install(object("Registry", "platform", "ghcr", registry)).unwrap();
-        git.sim.server.install(object("RegistryBinding", "platform", "pull", binding)).unwrap();
-        git.add("ReferenceGrant", "pull", grant("RegistryBinding", "platform", "Target"));
-        git.merge(0, "fleet/web: succeeded (1 installed)").await;
-        git.edit("r-1", &moved_to("c")).merge(0, "fleet/web: succeeded (1 installed)").await;
-    });
-}
-
-#[test]
-fn a_grant_for_targets_is_not_confirmed_while_one_of_their_teams_is_unreadable() {
-    on_paused_time(|| async {
-        let mut git = with_registry_in_platform().await;
-        git.sim
-            .server
-            .install(object("ReferenceGrant", "fleet", "team", grant("Profile", "bakery", "Target")))
-            .unwrap();
-        hide(&git, "bakery");
-        git.add("ReferenceGrant", "push", grant("Target", "fleet", "Registry"))
-            .merge(3, "in namespace bakery")
-            .await;
     });
 }
 
