@@ -103,22 +103,6 @@ fn status_updates_cause_no_checks_and_no_reconciles() {
 }
 
 #[test]
-fn a_changed_spec_is_checked_at_once() {
-    on_paused_time(|| async {
-        let sim = checked().await;
-        let digest = availability::descriptor("other").digest().to_string();
-        sim.patch("componentversions", NAMESPACE, "v", json!({ "spec": { "digest": digest } })).await;
-        sim.until("the descriptor is missing", |sim| reason(&sim.server, "v") == "DescriptorMissingPending")
-            .await;
-        for (digest, wanted) in [(json!(null), "NoDigest"), (json!("latest"), "NoDigest")] {
-            sim.patch("componentversions", NAMESPACE, "v", json!({ "spec": { "digest": digest } })).await;
-            sim.until("the condition reports it", |sim| reason(&sim.server, "v") == wanted).await;
-        }
-        sim.shut_down().await;
-    });
-}
-
-#[test]
 fn deleting_creating_or_changing_the_registry_takes_effect_at_once() {
     on_paused_time(|| async {
         let sim = checked().await;

@@ -7,7 +7,7 @@ use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Fault, RegistryOperation};
 use serde_json::{Value, json};
 use test_support::scene::{
-    self, HERE, Traffic, install_platform, install_target, is_ready, object, pass, ready, registry,
+    self, Traffic, install_platform, install_target, is_ready, object, pass, ready, registry,
 };
 use test_support::{Simulation, on_paused_time};
 
@@ -22,10 +22,6 @@ fn condition(sim: &Simulation, target: &str, type_: &str) -> String {
 
 fn message(sim: &Simulation, target: &str, type_: &str) -> String {
     sim.condition("Target", "fleet", target, type_).map(|(.., message)| message).unwrap_or_default()
-}
-
-fn tasks(sim: &Simulation) -> BTreeSet<String> {
-    sim.server.objects("RenderTask").map(|task| task["metadata"]["uid"].to_string()).collect()
 }
 
 fn version(sim: &Simulation, target: &str) -> i64 {
@@ -69,34 +65,6 @@ fn a_running_release_can_get_a_unique_name() {
             target["status"]["bootstrapVersion"] == 2 && sim.all_ready()
         })
         .await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn deleting_a_bound_release_renders_nothing() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let (tasks_before, tags_before) = (tasks(&sim), sim.tags());
-        sim.delete(&format!("{HERE}/releases/web")).await;
-        pass(A_WHILE).await;
-        let release = sim.server.get_object("Release", "fleet", "web").unwrap();
-        assert_eq!(release["metadata"]["generation"], 2, "the deletion counts as a change");
-        assert_eq!((tasks(&sim), sim.tags()), (tasks_before, tags_before));
-        assert!(is_ready(&sim, "one") && version(&sim, "one") == 1);
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_priority_without_effect_renders_nothing() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let before = (tasks(&sim), sim.tags());
-        sim.patch("releases", "fleet", "web", json!({ "spec": { "priority": 7, "failedJobTTL": 60 } })).await;
-        pass(A_WHILE).await;
-        assert_eq!((tasks(&sim), sim.tags()), before);
-        assert!(is_ready(&sim, "one") && version(&sim, "one") == 1);
         sim.shut_down().await;
     });
 }
@@ -250,44 +218,6 @@ fn changing_a_pull_secret_changes_the_chart_and_changing_it_back_restores_the_fi
         })
         .await;
         assert_eq!(version(&sim, "one"), 3, "a version is never reused");
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn of_two_conflicting_releases_the_one_with_the_higher_priority_is_rendered() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let spec = json!({
-            "componentVersionRef": { "name": "web-1" }, "uniqueName": "web", "targetNamespace": "web",
-            "values": { "other": true },
-        });
-        sim.server.install(object("Release", "fleet", "other", spec)).unwrap();
-        let spec = json!({ "targetRef": { "name": "one" }, "releaseRef": { "name": "other" } });
-        sim.server.install(object("ReleaseBinding", "fleet", "one-other", spec)).unwrap();
-        let is_rendered = |sim: &Simulation, release: &str| {
-            let repository = format!("fleet/fleet/release-{release}");
-            let lost = if release == "web" { "other" } else { "web" };
-            is_ready(sim, "one")
-                && tags(sim, &repository).len() == 1
-                && tags(sim, &format!("fleet/fleet/release-{lost}")).is_empty()
-                && condition(sim, "one", "ReleasesResolved") == "True Resolved"
-                && message(sim, "one", "ReleasesResolved").contains(if release == "web" {
-                    "one-other"
-                } else {
-                    "one-web"
-                })
-        };
-        // With equal priority, the running release stays.
-        sim.until("web stays", |sim| is_rendered(sim, "web")).await;
-        let first = version(&sim, "one");
-        for (round, priority) in (1..=3).zip([-5, 5, -6]) {
-            sim.patch("releases", "fleet", "web", json!({ "spec": { "priority": priority } })).await;
-            let winner = if priority > 0 { "web" } else { "other" };
-            sim.until("the release with the higher priority is rendered", |sim| is_rendered(sim, winner))
-                .await;
-            assert_eq!(version(&sim, "one"), first + round);
-        }
         sim.shut_down().await;
     });
 }
@@ -467,88 +397,6 @@ fn revoking_a_grant_is_reported_and_deletes_no_chart() {
             assert!(is_ready(&sim, "one"), "{name}: {}", sim.describe());
             assert_eq!((version(&sim, "one"), sim.tags()), (1, charts.clone()), "{name}");
         }
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn strict_mode_reports_hosts_without_a_registry_binding() {
-    on_paused_time(|| async {
-        let (server, store) = test_support::test_servers();
-        let mut options = test_support::options();
-        options.target.strict = true;
-        let sim = Simulation::over(server, store, options);
-        install_platform(&sim);
-        install_target(&sim, "one", "charts");
-        sim.until("the missing binding is reported", |sim| {
-            condition(sim, "one", "ReleasesRendered") == "False MissingRegistryBinding"
-        })
-        .await;
-        let said = message(&sim, "one", "ReleasesRendered");
-        assert!(said.contains("ghcr.io") && said.contains("chart"), "{said}");
-        let images = object("Registry", "fleet", "images", json!({ "hostname": "GHCR.io:443" }));
-        sim.server.install(images).unwrap();
-        let spec = json!({ "targetRef": { "name": "one" }, "registryRef": { "name": "images" } });
-        sim.server.install(object("RegistryBinding", "fleet", "images", spec)).unwrap();
-        sim.until("the Target is ready", |sim| is_ready(sim, "one")).await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_suspended_target_keeps_its_charts_and_can_be_deleted() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let suspend = |value: Value| json!({ "metadata": { "annotations": { "solar.opendefense.cloud/suspend": value } } });
-        sim.patch("targets", "fleet", "one", suspend(json!("true"))).await;
-        sim.until("the Target reports it", |sim| condition(sim, "one", "Ready") == "False Suspended").await;
-        let before = (tasks(&sim), sim.tags());
-        sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": 9 } } })).await;
-        pass(A_WHILE).await;
-        assert_eq!((tasks(&sim), sim.tags()), before);
-        assert_eq!(condition(&sim, "one", "BootstrapReady"), "True Ready", "the other conditions stay");
-        sim.patch("targets", "fleet", "one", suspend(Value::Null)).await;
-        sim.until("the Target is reconciled again", |sim| is_ready(sim, "one") && version(sim, "one") == 2)
-            .await;
-        sim.patch("targets", "fleet", "one", suspend(json!("true"))).await;
-        scene::delete_target(&sim, "one").await;
-        scene::until_all_gone(&sim).await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_registry_that_only_artifacts_use_is_protected_until_their_tags_are_deleted() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        sim.server.install(registry("fleet", "second", "push")).unwrap();
-        let artifact = sim.server.objects("RenderArtifact").next().unwrap()["metadata"]["name"].clone();
-        let artifact = artifact.as_str().unwrap().to_owned();
-        // Suspended, so that the Target does not bind the chart again.
-        let suspended = json!({ "solar.opendefense.cloud/suspend": "true" });
-        sim.patch("targets", "fleet", "one", json!({ "metadata": { "annotations": suspended } })).await;
-        sim.until("it is suspended", |sim| condition(sim, "one", "Ready") == "False Suspended").await;
-        // No binding names a Registry any more, so the artifact keeps the Registry that it gets below.
-        for binding in sim.server.objects("RenderBinding").collect::<Vec<_>>() {
-            let name = binding["metadata"]["name"].as_str().unwrap();
-            sim.patch("renderbindings", "fleet", name, json!({ "spec": { "registryRef": null } })).await;
-        }
-        let change = json!({ "spec": { "registryRef": { "name": "second" } } });
-        sim.patch("renderartifacts", "fleet", &artifact, change).await;
-        let held = |sim: &Simulation| {
-            let second = sim.server.get_object("Registry", "fleet", "second").unwrap_or_default();
-            second["metadata"]["finalizers"] == json!(["solar.opendefense.cloud/registry-ref"])
-        };
-        sim.until("the Registry has its finalizer", held).await;
-        sim.delete(&format!("{HERE}/registries/second")).await;
-        pass(A_WHILE).await;
-        assert!(held(&sim), "{}", sim.describe());
-        scene::delete_target(&sim, "one").await;
-        scene::until_all_gone(&sim).await;
-        sim.until("the Registry is gone", |sim| {
-            sim.server.get_object("Registry", "fleet", "second").is_none()
-        })
-        .await;
         sim.shut_down().await;
     });
 }

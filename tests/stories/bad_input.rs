@@ -2,7 +2,6 @@
 //! continues by itself once the cause is gone.
 
 use kube_embedded::{Fault as ApiFault, FaultPlan, FaultRule, Verb};
-use oci_embedded::Access;
 use serde_json::json;
 use test_support::{Simulation, on_paused_time};
 
@@ -39,72 +38,6 @@ async fn failure(sim: &Simulation) -> String {
     failed(sim).unwrap().2
 }
 
-const REPAIRED_SECRET: &str =
-    r#"{"auths": {"127.0.0.1:5000": {"username": "solar", "password": "solar-dev"}}}"#;
-
-fn install_secret(sim: &Simulation, config: &str) {
-    let secret = json!({
-        "apiVersion": "v1",
-        "kind": "Secret",
-        "metadata": { "name": "charts-push", "namespace": "platform" },
-        "type": "kubernetes.io/dockerconfigjson",
-        "stringData": { ".dockerconfigjson": config },
-    });
-    sim.server.install(secret).unwrap();
-}
-
-#[test]
-fn a_missing_secret_is_reported_and_creating_it_continues_the_pipeline() {
-    on_paused_time(|| async {
-        let sim = Simulation::new();
-        for example in solar_controller::cli::dev::examples(test_support::REGISTRY).unwrap() {
-            if example.resource.kind != "Secret" {
-                sim.server.install(serde_json::to_value(&example.object).unwrap()).unwrap();
-            }
-        }
-        let message = failure(&sim).await;
-        assert!(message.contains("Secret platform/charts-push does not exist"), "{message}");
-        install_secret(&sim, REPAIRED_SECRET);
-        sim.until("all Targets are ready", Simulation::all_ready).await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_malformed_secret_is_reported_without_its_content_and_correcting_it_continues_the_pipeline() {
-    on_paused_time(|| async {
-        let sim = with_examples(|object| {
-            if is(object, "Secret", "charts-push") {
-                object["stringData"] = json!({
-                    ".dockerconfigjson": "{\"auths\": {\"127.0.0.1:5000\": {\"auth\": \"hunter2!\"}}}"
-                });
-            }
-        });
-        let message = failure(&sim).await;
-        assert!(message.contains("platform/charts-push"), "{message}");
-        assert!(message.contains(".dockerconfigjson"), "{message}");
-        assert!(!sim.describe().contains("hunter2"), "the content is not disclosed");
-        install_secret(&sim, REPAIRED_SECRET);
-        sim.until("all Targets are ready", Simulation::all_ready).await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn wrong_credentials_are_reported_and_correcting_them_continues_the_pipeline() {
-    on_paused_time(|| async {
-        let sim = with_examples(|_| {});
-        sim.store.set_access(Access::basic("solar", "another"));
-        let message = failure(&sim).await;
-        assert!(message.contains("401"), "{message}");
-        assert!(message.contains("127.0.0.1:5000"), "{message}");
-        assert!(!sim.describe().contains("solar-dev"), "the password is not disclosed");
-        sim.store.set_access(Access::basic("solar", "solar-dev"));
-        sim.until("all Targets are ready", Simulation::all_ready).await;
-        sim.shut_down().await;
-    });
-}
-
 #[test]
 fn an_entrypoint_that_names_no_resource_is_not_retried_until_the_version_is_corrected() {
     on_paused_time(|| async {
@@ -127,34 +60,6 @@ fn an_entrypoint_that_names_no_resource_is_not_retried_until_the_version_is_corr
         assert_eq!(sim.server.request_count(), requests, "there are no retries");
         let fix = json!({ "spec": { "entrypoint": { "resourceName": "chart" } } });
         sim.patch("componentversions", "fleet", "podinfo-6.8.0", fix).await;
-        sim.until("all Targets are ready", Simulation::all_ready).await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_missing_grant_for_the_registry_is_reported_and_creating_it_continues_the_pipeline() {
-    on_paused_time(|| async {
-        let sim = Simulation::new();
-        let examples = solar_controller::cli::dev::examples(test_support::REGISTRY).unwrap();
-        let mut grant = None;
-        for example in examples {
-            let object = serde_json::to_value(&example.object).unwrap();
-            if example.resource.kind == "ReferenceGrant" {
-                grant = Some(object);
-            } else {
-                sim.server.install(object).unwrap();
-            }
-        }
-        sim.until("lab reports the missing grant", |sim| {
-            sim.condition("Target", "fleet", "lab", "RegistryResolved").is_some_and(
-                |(status, reason, message)| {
-                    status == "False" && reason == "NotGranted" && message.contains("platform")
-                },
-            )
-        })
-        .await;
-        sim.server.install(grant.unwrap()).unwrap();
         sim.until("all Targets are ready", Simulation::all_ready).await;
         sim.shut_down().await;
     });

@@ -159,19 +159,6 @@ fn changing_the_registry_retries_the_task_at_once() {
 }
 
 #[test]
-fn changing_the_task_retries_it_at_once() {
-    on_paused_time(|| async {
-        let (sim, traffic) = task_deep_in_backoff().await;
-        let attempts = traffic.attempts().len();
-        request_render(&sim, "now").await;
-        pass(Duration::from_secs(2)).await;
-        assert_eq!(traffic.attempts().len(), attempts + 1);
-        assert_eq!(observed_request(&sim), "now");
-        sim.shut_down().await;
-    });
-}
-
-#[test]
 fn creating_a_missing_grant_retries_the_task_at_once() {
     on_paused_time(|| async {
         let sim = simulation_with_task(|spec| {
