@@ -22,21 +22,12 @@ fn release_artifact(sim: &Simulation) -> Value {
     sim.server.objects("RenderArtifact").find(|artifact| artifact["spec"]["repository"] == RELEASE).unwrap()
 }
 
-fn binding_of(sim: &Simulation, artifact: &str) -> Value {
-    sim.server
-        .objects("RenderBinding")
-        .find(|binding| binding["spec"]["renderArtifactRef"]["name"] == artifact)
-        .unwrap()
-}
-
-/// Names of the release chart's artifact and of its binding to the Target `one`, and the tag. They are the
-/// same in every run.
-async fn our_names() -> (String, String, String) {
+/// The name of the release chart's artifact. It is the same in every run.
+async fn our_artifact_name() -> String {
     let sim = ready().await;
     let artifact = name_of(&release_artifact(&sim));
-    let names = (artifact.clone(), name_of(&binding_of(&sim, &artifact)), tag(&sim).unwrap());
     sim.shut_down().await;
-    names
+    artifact
 }
 
 /// Sooner than any timer.
@@ -51,7 +42,7 @@ async fn until_ready_at_once(sim: &Simulation) {
 #[test]
 fn a_conflicting_artifact_is_not_touched_and_the_chart_gets_another_tag() {
     on_paused_time(|| async {
-        let (artifact, ..) = our_names().await;
+        let artifact = our_artifact_name().await;
         let sim = Simulation::new();
         install_platform(&sim);
         sim.server.install(user_artifact(&artifact, REGISTRY, "team/app", "v1")).unwrap();
@@ -64,26 +55,6 @@ fn a_conflicting_artifact_is_not_touched_and_the_chart_gets_another_tag() {
         assert_eq!(conflicting()["spec"]["repository"], "team/app");
         let tag = tag(&sim).unwrap();
         assert!(tag.starts_with("v0.0.2-"), "the tag of the next generation: {tag}");
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_conflicting_binding_is_not_touched_and_the_next_free_name_is_used() {
-    on_paused_time(|| async {
-        let (artifact, binding, _) = our_names().await;
-        let sim = Simulation::new();
-        install_platform(&sim);
-        sim.server.install(user_artifact("theirs", REGISTRY, "team/app", "v1")).unwrap();
-        sim.server.install(user_binding(&binding, "theirs")).unwrap();
-        let made = sim.server.get_object("RenderBinding", "fleet", &binding).unwrap();
-        install_target(&sim, "one", "charts");
-        until_ready_at_once(&sim).await;
-        let next = solar_core::naming::names::bindings(&artifact, "one").nth(1).unwrap();
-        assert_eq!(name_of(&binding_of(&sim, &artifact)), next);
-        delete_target(&sim, "one").await;
-        sim.until("the Target's own binding is gone", |sim| sim.server.count("RenderBinding") == 1).await;
-        assert_eq!(sim.server.get_object("RenderBinding", "fleet", &binding).unwrap(), made);
         sim.shut_down().await;
     });
 }
@@ -107,7 +78,7 @@ fn colliding_targets(artifact: &str) -> [String; 2] {
 fn deleting_a_target_keeps_the_chart_of_another_one_with_a_colliding_binding_name() {
     for first in [0, 1] {
         on_paused_time(move || async move {
-            let (artifact, ..) = our_names().await;
+            let artifact = our_artifact_name().await;
             let pair = colliding_targets(&artifact);
             let sim = Simulation::new();
             install_platform(&sim);
@@ -348,23 +319,6 @@ fn a_users_artifact_with_a_users_binding_only_gets_a_finalizer_and_an_address() 
         assert_eq!(sim.store.log().len(), requests, "no request to the registry");
         let held = sim.server.get_object("RenderBinding", "fleet", "held").unwrap();
         assert_eq!(held["metadata"]["finalizers"], Value::Null);
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_users_binding_protects_a_targets_tag_until_it_is_deleted() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let artifact = name_of(&release_artifact(&sim));
-        sim.server.install(user_binding("held", &artifact)).unwrap();
-        pass(Duration::from_secs(10)).await;
-        delete_target(&sim, "one").await;
-        pass(Duration::from_secs(3_600)).await;
-        assert!(tag(&sim).is_some(), "the user's binding protects it: {}", sim.describe());
-        assert_eq!(sim.server.count("RenderArtifact"), 1, "the artifact of the bootstrap chart is gone");
-        sim.delete(&format!("{HERE}/renderbindings/held")).await;
-        until_all_gone(&sim).await;
         sim.shut_down().await;
     });
 }

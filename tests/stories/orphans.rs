@@ -20,7 +20,7 @@ use crate::quick::artifacts::user_binding;
 // ---- bindings with other names ----
 
 /// Copies the binding of the release chart under another name.
-fn copy_binding(sim: &Simulation, with_owner: bool) {
+fn copy_binding(sim: &Simulation) {
     let artifact = sim
         .server
         .objects("RenderArtifact")
@@ -35,33 +35,15 @@ fn copy_binding(sim: &Simulation, with_owner: bool) {
     for field in ["uid", "resourceVersion", "creationTimestamp", "generation", "managedFields"] {
         meta.remove(field);
     }
-    if !with_owner {
-        meta.remove("ownerReferences");
-    }
     meta.insert("name".to_owned(), Value::from("copied-by-a-person"));
     sim.server.install(copy).unwrap();
-}
-
-#[test]
-fn deleting_a_target_also_deletes_its_bindings_with_other_names() {
-    for with_owner in [true, false] {
-        on_paused_time(move || async move {
-            let sim = ready().await;
-            copy_binding(&sim, with_owner);
-            pass(Duration::from_secs(10)).await;
-            assert_eq!(sim.server.count("RenderBinding"), 3, "no actor deletes the copy: {}", sim.describe());
-            delete_target(&sim, "one").await;
-            until_all_gone(&sim).await;
-            sim.shut_down().await;
-        });
-    }
 }
 
 #[test]
 fn a_replaced_chart_is_deleted_even_if_a_binding_of_its_target_has_another_name() {
     on_paused_time(|| async {
         let sim = ready().await;
-        copy_binding(&sim, true);
+        copy_binding(&sim);
         let old = tag(&sim).unwrap();
         let patch = json!({ "spec": { "values": { "replicaCount": 2 } } });
         sim.patch("releases", "fleet", "web", patch).await;

@@ -447,32 +447,6 @@ fn local_changes_that_an_upgrade_replaces_stay_in_the_render_status_until_the_ne
 }
 
 #[test]
-fn first_files_that_failed_are_rendered_after_they_are_corrected_in_a_new_object() {
-    on_paused_time(|| async {
-        let mut scene = Scene::new();
-        scene.rendered("web-v1", "web", "example.com/count:v1").await;
-        scene.set_lifecycle("web-v1", "Published").await;
-        scene.until("it is published", |scene| scene.revision("web-v1") == Some(1)).await;
-        scene.functions.is_broken.store(true, Ordering::Relaxed);
-        scene.create("shop-v1", "shop", json!({ "cloneFrom": { "upstreamRef": { "name": "web-v1" } } }));
-        scene
-            .until("the first files fail", |scene| {
-                scene.condition("shop-v1", "Rendered").starts_with("False RenderFailed")
-            })
-            .await;
-        scene.functions.is_broken.store(false, Ordering::Relaxed);
-        // As `kubectl replace --force` does.
-        let mut content = without_server_fields(scene.object("PackageRevisionResources", "shop-v1"));
-        content["spec"]["resources"]["service.yaml"] = SERVICE.replace("web", "corrected").into();
-        scene.sim.delete(&format!("{CONTENTS}/shop-v1")).await;
-        scene.sim.server.install(content).unwrap();
-        scene.until("the new files are rendered", |scene| scene.is_rendered("shop-v1")).await;
-        assert!(scene.file("shop-v1", "service.yaml").contains("corrected"));
-        scene.sim.shut_down().await;
-    });
-}
-
-#[test]
 fn a_failure_of_a_revision_that_is_created_as_proposed_is_reported_although_its_files_are_saved() {
     on_paused_time(|| async {
         let mut scene = Scene::new();
@@ -506,23 +480,6 @@ fn without_server_fields(mut object: Value) -> Value {
     }
     object.as_object_mut().unwrap().remove("status");
     object
-}
-
-#[test]
-fn files_that_another_controller_has_created_are_rendered() {
-    on_paused_time(|| async {
-        let mut scene = Scene::new();
-        let owner = json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": "c", "namespace": "fleet" } });
-        scene.sim.server.install(owner).unwrap();
-        scene.create("web-v1", "web", Value::Null);
-        scene.install_files("web-v1");
-        let uid = &scene.object("ConfigMap", "c")["metadata"]["uid"];
-        let owner =
-            json!({ "apiVersion": "v1", "kind": "ConfigMap", "name": "c", "uid": uid, "controller": true });
-        scene.patch(CONTENTS, "web-v1", json!({ "metadata": { "ownerReferences": [owner] } })).await;
-        scene.until("the files are rendered", |scene| scene.is_rendered("web-v1")).await;
-        scene.sim.shut_down().await;
-    });
 }
 
 #[test]

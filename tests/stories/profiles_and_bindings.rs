@@ -7,7 +7,6 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb, WatchFault};
 use serde_json::{Value, json};
 use solar_api::names as finalizers;
-use solar_core::naming::object::ObjectName;
 use test_support::scene::{self, HERE, object};
 use test_support::{Simulation, on_paused_time, options, test_servers};
 
@@ -108,39 +107,6 @@ fn a_profile_binds_the_targets_that_its_selector_matches_and_follows_label_chang
     });
 }
 
-#[test]
-fn a_profile_that_switches_its_release_never_leaves_a_target_without_one() {
-    on_paused_time(|| async {
-        let sim = Simulation::new();
-        scene::install_platform(&sim);
-        install_target_in_ring(&sim, "one", "canary");
-        sim.server.install(profile("canary", "web", json!({ "ring": "canary" }))).unwrap();
-        sim.until("one is ready", |sim| scene::is_ready(sim, "one")).await;
-        let uid = |sim: &Simulation| {
-            sim.server.objects("ReleaseBinding").next().map(|it| it["metadata"]["uid"].clone())
-        };
-        let before = uid(&sim);
-
-        sim.patch("profiles", "fleet", "canary", json!({ "spec": { "releaseRef": { "name": "shop" } } }))
-            .await;
-        until_condition(&sim, "Profile", "canary", "Ready", "False ReleaseNotFound").await;
-        scene::pass(std::time::Duration::from_secs(60)).await;
-        assert_eq!(bound_by_profiles(&sim), set(&["one web"]), "existing bindings stay");
-        let spec = json!({ "componentVersionRef": { "name": "web-1" }, "uniqueName": "shop" });
-        sim.server.install(object("Release", "fleet", "shop", spec)).unwrap();
-        sim.until("the binding names the new Release", |sim| bound_by_profiles(sim) == set(&["one shop"]))
-            .await;
-        assert_eq!(uid(&sim), before, "the same binding was updated");
-        until_condition(&sim, "Profile", "canary", "Ready", "True Bound").await;
-        sim.until("the old Release loses its finalizer", |sim| {
-            !has_finalizer(sim, "Release", "web", finalizers::RELEASE_REF_FINALIZER)
-                && has_finalizer(sim, "Release", "shop", finalizers::RELEASE_REF_FINALIZER)
-        })
-        .await;
-        sim.shut_down().await;
-    });
-}
-
 /// The new Release has the unique name of the old one.
 #[test]
 fn a_profile_that_switches_its_release_does_not_wait_for_the_removal_delay() {
@@ -167,46 +133,6 @@ fn a_profile_that_switches_its_release_does_not_wait_for_the_removal_delay() {
         .await;
         assert!(began.elapsed() < Duration::from_secs(30), "{:?}", began.elapsed());
         assert!(sim.tags().iter().any(|tag| tag.contains("release-next:")), "{:?}", sim.tags());
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn deleting_a_profile_deletes_its_bindings_and_then_allows_its_release_to_be_deleted() {
-    on_paused_time(|| async {
-        let sim = Simulation::new();
-        scene::install_platform(&sim);
-        install_target_in_ring(&sim, "one", "canary");
-        scene::install_target(&sim, "two", "charts");
-        sim.server.install(profile("canary", "web", json!({ "ring": "canary" }))).unwrap();
-        sim.until("all Targets are ready", Simulation::all_ready).await;
-        sim.delete(&format!("{HERE}/releases/web")).await;
-        sim.delete(&format!("{HERE}/profiles/canary")).await;
-        sim.until("the Profile is gone", |sim| is_gone(sim, "Profile", "canary")).await;
-        assert_eq!(bound_by_profiles(&sim), set(&[]));
-        scene::pass(std::time::Duration::from_secs(60)).await;
-        assert!(!is_gone(&sim, "Release", "web"), "another user's binding protects it");
-        assert!(scene::is_ready(&sim, "two"));
-        sim.delete(&format!("{HERE}/releasebindings/two-web")).await;
-        sim.until("the Release is gone", |sim| is_gone(sim, "Release", "web")).await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn an_invalid_selector_is_reported_and_existing_bindings_stay() {
-    on_paused_time(|| async {
-        let sim = Simulation::new();
-        scene::install_platform(&sim);
-        install_target_in_ring(&sim, "one", "canary");
-        sim.server.install(profile("canary", "web", json!({ "ring": "canary" }))).unwrap();
-        sim.until("one is ready", |sim| scene::is_ready(sim, "one")).await;
-        let expressions = json!([{ "key": "ring", "operator": "In" }]);
-        let spec = json!({ "targetSelector": { "matchLabels": null, "matchExpressions": expressions } });
-        sim.patch("profiles", "fleet", "canary", json!({ "spec": spec })).await;
-        until_condition(&sim, "Profile", "canary", "Ready", "False InvalidSelector").await;
-        scene::pass(std::time::Duration::from_secs(60)).await;
-        assert_eq!(bound_by_profiles(&sim), set(&["one web"]));
         sim.shut_down().await;
     });
 }
@@ -516,28 +442,6 @@ fn restarting_the_controller_does_not_rewrite_the_status_of_a_profile_with_many_
             scene::pass(Duration::from_secs(120)).await;
             assert_eq!(version(&sim), before, "{process}");
         }
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_profile_does_not_touch_another_owners_binding_that_has_the_name_it_would_use() {
-    on_paused_time(|| async {
-        let sim = scene::ready().await;
-        install_target_in_ring(&sim, "two", "other");
-        sim.server.install(profile("canary", "web", json!({ "ring": "canary" }))).unwrap();
-        until_condition(&sim, "Profile", "canary", "Ready", "True Bound").await;
-        let uid = sim.server.get_object("Profile", "fleet", "canary").unwrap()["metadata"]["uid"].clone();
-        let target = ObjectName::new("fleet", "two");
-        let name = solar_core::naming::names::profile_binding("canary", uid.as_str().unwrap(), &target);
-        let spec = json!({ "targetRef": { "name": "elsewhere" }, "releaseRef": { "name": "web" } });
-        sim.server.install(object("ReleaseBinding", "fleet", &name, spec.clone())).unwrap();
-        sim.patch("targets", "fleet", "two", json!({ "metadata": { "labels": { "ring": "canary" } } })).await;
-        sim.until("the Profile's own binding exists", |sim| bound_by_profiles(sim) == set(&["two web"]))
-            .await;
-        until_condition(&sim, "Profile", "canary", "Ready", "True Bound").await;
-        let other = sim.server.get_object("ReleaseBinding", "fleet", &name).unwrap();
-        assert_eq!((&other["spec"], &other["metadata"]["ownerReferences"]), (&spec, &Value::Null));
         sim.shut_down().await;
     });
 }

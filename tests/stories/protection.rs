@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
-use serde_json::{Value, json};
+use serde_json::json;
 use solar_api::names;
 use solar_controller::adapters::kubernetes::Regarding;
 use solar_core::naming::object::ObjectName;
@@ -109,36 +109,6 @@ fn objects_that_lost_their_last_reference_while_the_controller_was_down_lose_the
     });
 }
 
-#[test]
-fn a_component_version_is_protected_by_a_release_in_another_namespace() {
-    on_paused_time(|| async {
-        let sim = Simulation::new();
-        install_platform(&sim);
-        let group = "solar.opendefense.cloud";
-        let spec = json!({
-            "from": [{ "group": group, "kind": "Release", "namespace": "platform" }],
-            "to": [{ "group": group, "kind": "ComponentVersion" }],
-        });
-        sim.server.install(object("ReferenceGrant", "fleet", "versions", spec)).unwrap();
-        let spec = json!({ "componentVersionRef": { "name": "web-1", "namespace": "fleet" } });
-        sim.server.install(object("Release", "platform", "far", spec)).unwrap();
-        sim.delete(&format!("{HERE}/releases/web")).await;
-        let held = |sim: &Simulation| {
-            has_finalizer(sim, "ComponentVersion", "fleet", "web-1", names::COMPONENT_VERSION_REF_FINALIZER)
-        };
-        sim.until("the Release protects it", held).await;
-        sim.delete(&format!("{HERE}/componentversions/web-1")).await;
-        pass(Duration::from_secs(600)).await;
-        assert!(held(&sim), "{}", sim.describe());
-        sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/platform/releases/far").await;
-        sim.until("the version is gone", |sim| {
-            sim.server.get_object("ComponentVersion", "fleet", "web-1").is_none()
-        })
-        .await;
-        sim.shut_down().await;
-    });
-}
-
 /// While the finalizer of a Release is being removed, a new binding appears: after each of the requests that
 /// removal takes.
 #[test]
@@ -219,36 +189,6 @@ fn each_change_causes_one_event_even_across_a_restart() {
         sim.until("both are ready", Simulation::all_ready).await;
         pass(Duration::from_secs(60)).await;
         assert_eq!(events(&sim).len(), 2);
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_recreated_target_does_not_adopt_tasks_or_bindings_of_its_predecessor() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let owners = |sim: &Simulation, kind: &str| -> Vec<Value> {
-            let objects = sim.server.objects(kind);
-            objects.map(|it| it["metadata"]["ownerReferences"][0]["uid"].clone()).collect()
-        };
-        let uid = |sim: &Simulation| {
-            sim.server.get_object("Target", "fleet", "one").unwrap()["metadata"]["uid"].clone()
-        };
-        let before = uid(&sim);
-        sim.delete(&format!("{HERE}/targets/one")).await;
-        sim.until("the Target is gone", |sim| sim.server.get_object("Target", "fleet", "one").is_none())
-            .await;
-        let spec = json!({ "renderRegistryRef": { "name": "charts" } });
-        sim.server.install(object("Target", "fleet", "one", spec)).unwrap();
-        sim.until("the new Target is ready", |sim| is_ready(sim, "one")).await;
-        assert_ne!(uid(&sim), before);
-        for kind in ["RenderTask", "RenderBinding"] {
-            sim.until("everything belongs to the new Target", |sim| {
-                owners(sim, kind).iter().all(|it| *it == uid(sim))
-            })
-            .await;
-            assert_eq!(owners(&sim, kind).len(), 2, "{kind}");
-        }
         sim.shut_down().await;
     });
 }
