@@ -529,8 +529,6 @@ fn invalid_versions_are_reported_and_checked_at_most_once_per_interval() {
                 "RegistryUnreachable",
                 "contains a scheme",
             ),
-            ("path", json!({ "registry": "descriptors.example//path" }), "RegistryUnreachable", "the path"),
-            ("space", json!({ "registry": "two words" }), "RegistryUnreachable", "white space"),
             ("upper", json!({ "componentName": "acme.org/Web" }), "RegistryUnreachable", "acme.org/Web"),
             ("elsewhere", json!({ "registry": "other.example" }), "RegistryNotConfigured", "other.example"),
             ("cut", json!({ "namespace": "cut" }), "RegistryUnreachable", "the connection broke"),

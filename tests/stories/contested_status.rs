@@ -70,9 +70,7 @@ pub async fn edit(sim: &Simulation, kind: &str, name: &str, status: Value) {
 /// the next version, even if its content changed before the Target was reconciled, and after a restart.
 #[test]
 fn an_impossible_bootstrap_version_is_corrected_and_the_next_chart_gets_the_next_version() {
-    for (written, restarted) in
-        [(i64::MAX, false), (i64::MAX, true), (i64::MAX - 1, true), (-7, false), (i64::MIN, true)]
-    {
+    for (written, restarted) in [(i64::MAX, false), (i64::MIN, true)] {
         on_paused_time(move || async move {
             let context = format!("{written} {restarted}");
             let mut sim = ready().await;

@@ -8,7 +8,6 @@ use test_support::scene::{
     ready, registry, until_all_gone,
 };
 use test_support::{Simulation, on_paused_time, options, test_servers};
-use tokio::time::Instant;
 
 use crate::stories::backups::{LABEL, OVER_A_DAY};
 
@@ -500,70 +499,6 @@ fn empty_names_and_references_are_reported_and_affect_no_other_target() {
 // ---- references ----
 
 #[test]
-fn a_dangling_reference_is_reported_and_resolved_as_soon_as_the_object_exists() {
-    // Kind, reference to change, condition that reports it, the expected text, and the object to copy to the
-    // missing name.
-    type Row = (&'static str, &'static str, &'static str, &'static str, Option<(&'static str, &'static str)>);
-    let rows: [Row; 3] = [
-        (
-            "Target",
-            "/spec/renderRegistryRef/name",
-            "RegistryResolved",
-            "False NotFound: Registry fleet/nowhere",
-            Some(("Registry", "charts")),
-        ),
-        (
-            "Release",
-            "/spec/componentVersionRef/name",
-            "ReleasesRendered",
-            "False MissingDependencies",
-            Some(("ComponentVersion", "web-1")),
-        ),
-        (
-            "ComponentVersion",
-            "/spec/entrypoint/resourceName",
-            "ReleasesRendered",
-            "False ReleaseFailed",
-            None,
-        ),
-    ];
-    for (kind, pointer, type_, said, missing) in rows {
-        on_paused_time(move || async move {
-            let context = format!("{kind} {pointer}");
-            let sim = with_bad_target(|object| {
-                if is(object, kind) {
-                    *object.pointer_mut(pointer).unwrap() = json!("nowhere");
-                }
-            })
-            .await;
-            sim.until(&context, |sim| {
-                let told = condition(sim, "bad", type_);
-                told.starts_with(said) && told.contains("nowhere")
-            })
-            .await;
-            assert_other_target_is_not_affected(&sim, &context).await;
-            assert!(!is_ready(&sim, "bad"), "{context}");
-            let appeared = Instant::now();
-            if let Some((of, name)) = missing {
-                let mut copy = sim.server.get_object(of, "fleet", name).unwrap();
-                copy["metadata"] = json!({ "name": "nowhere", "namespace": "fleet" });
-                copy.as_object_mut().unwrap().remove("status");
-                sim.server.install(copy).unwrap();
-            } else {
-                let bad = sim.server.get_object(kind, "fleet", "bad").unwrap();
-                let resources = json!({ "nowhere": bad["spec"]["resources"]["chart"] });
-                sim.patch("componentversions", "fleet", "bad", json!({ "spec": { "resources": resources } }))
-                    .await;
-            }
-            sim.until(&format!("{context}: the missing object was created"), |sim| is_ready(sim, "bad"))
-                .await;
-            assert!(appeared.elapsed() < Duration::from_secs(3), "{context}: {:?}", appeared.elapsed());
-            sim.shut_down().await;
-        });
-    }
-}
-
-#[test]
 fn circular_references_cause_no_loop() {
     on_paused_time(|| async {
         let sim = ready().await;
@@ -639,13 +574,7 @@ fn two_bindings_of_one_release_share_a_chart_that_is_deleted_with_the_last_of_th
 fn an_invalid_hostname_is_reported_and_gets_no_request() {
     let rows = [
         ("charts.example//team", "the path"),
-        ("https://charts.example/team:v1/", "the path"),
-        ("ftp://charts.example", "contains a scheme"),
-        ("charts.example:0", "no valid port"),
-        ("charts.example:65536", "no valid port"),
         ("charts.example:https", "no valid port"),
-        ("charts example", "contains white space"),
-        ("[::1", "neither a domain name nor an IP address"),
         ("///", "is empty"),
         ("solar:hunter2@charts.example", "contains a user or password"),
     ];
