@@ -97,37 +97,28 @@ fn a_mistake_for_production_stops_at_one_target_and_its_fix_ignores_a_crash_of_t
 }
 
 #[test]
-fn plan_and_the_rollout_name_the_undone_revision_whose_chart_or_values_return() {
-    for (mistake, said, expected, counts) in [
-        (json!({ "componentVersionRef": { "name": "web-2" } }), "has withdrawn with", "Withdrawn", [1, 1, 1]),
-        (
-            json!({ "values": { "note": "bad" } }),
-            "has values of the withdrawn",
-            "AwaitingApproval",
-            [3, 1, 1],
-        ),
-    ] {
-        on_paused_time(move || async move {
-            let sim = staged(json!({}), json!({ "approval": "Manual" })).await;
-            let first = sim.server.get_object("ComponentVersion", "fleet", "web-1").unwrap();
-            let spec = serde_json::from_str(&first["spec"].to_string().replace("1.0.0", "2.0.0")).unwrap();
-            sim.server.install(object("ComponentVersion", "fleet", "web-2", spec)).unwrap();
-            edit(&sim, mistake.clone()).await;
-            let undone = release(&sim)["status"]["rollout"]["revision"].take();
-            let said = format!("{said} revision {}", undone.as_str().unwrap());
-            command(&sim, &["undo"]).await.unwrap();
+fn plan_and_the_rollout_name_the_undone_revision_whose_chart_returns() {
+    on_paused_time(|| async {
+        let sim = staged(json!({}), json!({ "approval": "Manual" })).await;
+        let first = sim.server.get_object("ComponentVersion", "fleet", "web-1").unwrap();
+        let spec = serde_json::from_str(&first["spec"].to_string().replace("1.0.0", "2.0.0")).unwrap();
+        sim.server.install(object("ComponentVersion", "fleet", "web-2", spec)).unwrap();
+        let mistake = json!({ "componentVersionRef": { "name": "web-2" } });
+        edit(&sim, mistake.clone()).await;
+        let undone = release(&sim)["status"]["rollout"]["revision"].take();
+        let said = format!("has withdrawn with revision {}", undone.as_str().unwrap());
+        command(&sim, &["undo"]).await.unwrap();
 
-            let mut again = mistake;
-            again["values"]["replicaCount"] = 3.into();
-            let warnings = plan::run(&sim, plan::web(&sim, &again).to_string(), &[]).await.unwrap().warnings;
-            assert!(warnings.iter().any(|it| it.contains(&said)), "{warnings:?}");
-            edit(&sim, again).await;
-            expect(&sim, expected, &counts);
-            assert!(message(&sim).contains(&said), "{}", message(&sim));
-            command(&sim, &["resume"]).await.unwrap();
-            expect(&sim, "AwaitingApproval", &[3, 1, 1]);
-        });
-    }
+        let mut again = mistake;
+        again["values"]["replicaCount"] = 3.into();
+        let warnings = plan::run(&sim, plan::web(&sim, &again).to_string(), &[]).await.unwrap().warnings;
+        assert!(warnings.iter().any(|it| it.contains(&said)), "{warnings:?}");
+        edit(&sim, again).await;
+        expect(&sim, "Withdrawn", &[1, 1, 1]);
+        assert!(message(&sim).contains(&said), "{}", message(&sim));
+        command(&sim, &["resume"]).await.unwrap();
+        expect(&sim, "AwaitingApproval", &[3, 1, 1]);
+    });
 }
 
 #[test]

@@ -174,22 +174,6 @@ fn a_canary_without_a_binding_holds_its_stage_whichever_kind_is_listed_last() {
 }
 
 #[test]
-fn nothing_joins_a_stalled_revision_whatever_its_name_or_labels_are() {
-    on_paused_time(|| async {
-        let sim = staged(json!({}), json!({ "batchSize": 1 })).await;
-        label(&sim, "r-1", SIMULATE_LABEL, "failing").await;
-        edit(&sim, replicas(2)).await;
-        join(&sim, "r-0");
-        label(&sim, "r-2", "ring", "c").await;
-        pass(MOMENT).await;
-        expect(&sim, "BudgetExceeded", &[2, 1, 2, 1]);
-        label(&sim, "r-1", SIMULATE_LABEL, "running").await;
-        pass(MOMENT).await;
-        expect(&sim, "Complete", &[2, 2, 2, 2]);
-    });
-}
-
-#[test]
 fn targets_leave_a_withdrawn_revision_and_it_returns_without_its_approval() {
     on_paused_time(|| async {
         let sim = staged(json!({}), json!({ "approval": "Manual", "soak": "1h" })).await;

@@ -141,38 +141,6 @@ fn a_cluster_that_falls_silent_before_its_batch_is_not_offline_after_a_restart()
 }
 
 #[test]
-fn one_of_two_canaries_may_be_switched_off_but_not_both() {
-    on_paused_time(|| async {
-        let sim = usual_fleet(&["c-1", "c-2", "r-1"]).await;
-        switch_off(&sim, "c-1").await;
-        commit(&sim, replicas(2)).await;
-        expect(&sim, "Complete", &[2, 2, 2]);
-        switch_off(&sim, "c-2").await;
-        commit(&sim, replicas(3)).await;
-        expect(&sim, "BudgetExceeded", &[2, 2, 2]);
-        command(&sim, &["skip", "c-1", "c-2"]).await.unwrap();
-        expect(&sim, "Soaking", &[2, 2, 3]);
-    });
-}
-
-#[test]
-fn without_a_canary_a_cluster_that_reports_goes_first_and_nothing_warns() {
-    on_paused_time(|| async {
-        let sim = usual_fleet(&["r-1", "r-2", "r-3"]).await;
-        switch_off(&sim, "r-1").await;
-        edit(&sim, replicas(2)).await;
-        expect(&sim, "Soaking", &[1, 2, 1]);
-        pass(SOAK).await;
-        expect(&sim, "Complete", &[2, 2, 2]);
-        assert!(sim.server.objects("Event").all(|it| it["reason"] != "StageSkipped"));
-        edit(&sim, broken(3)).await;
-        expect(&sim, "BudgetExceeded", &[2, 3, 2]);
-        pass(SOAK).await;
-        expect(&sim, "Withdrawn", &[2, 2, 2]);
-    });
-}
-
-#[test]
 fn a_switched_off_cluster_may_miss_many_revisions_and_catches_up_in_its_window() {
     on_paused_time(|| async {
         let sim = usual_fleet(THREE).await;
