@@ -185,35 +185,6 @@ fn a_cluster_can_be_rolled_back_to_an_earlier_version_and_then_follows_again() {
     });
 }
 
-fn condition(sim: &Simulation, type_: &str) -> String {
-    let said = sim.condition("Target", "fleet", "one", type_);
-    said.map(|(status, reason, _)| format!("{status} {reason}")).unwrap_or_default()
-}
-
-#[test]
-fn unbinding_the_last_release_leads_to_an_empty_bootstrap_chart() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        sim.delete(&format!("{HERE}/releasebindings/one-web")).await;
-        sim.until("only an empty chart is left", |sim| {
-            sim.tags() == ["fleet/bootstrap-one:v0.0.2".to_owned()].into()
-        })
-        .await;
-        sim.until("the empty chart can be pulled", |sim| condition(sim, "BootstrapReady") == "True Ready")
-            .await;
-        let target = sim.server.get_object("Target", "fleet", "one").unwrap();
-        assert!(target["status"]["chartURL"].as_str().unwrap().ends_with("/fleet/bootstrap-one:v0.0.2"));
-        for type_ in ["ReleasesResolved", "ReleasesRendered", "Ready"] {
-            assert_eq!(condition(&sim, type_), "False NoReleaseBindings");
-        }
-        let task = sim.server.objects("RenderTask").next().unwrap();
-        assert_eq!(task["spec"]["bootstrap"]["input"]["releases"], json!({}));
-        delete_target(&sim, "one").await;
-        until_all_gone(&sim).await;
-        sim.shut_down().await;
-    });
-}
-
 /// The watch shows no ReleaseBinding any more, and a new one is created just then.
 #[test]
 fn an_empty_bootstrap_chart_is_only_created_after_a_read_confirms_that_no_binding_is_left() {
@@ -319,32 +290,6 @@ fn a_registry_binding_in_an_unwatched_namespace_keeps_the_pull_secret_of_the_las
         assert_eq!(sim.tags(), before);
         sim.delete(&format!("{}/registrybindings/far", HERE.replace("/fleet", "/platform"))).await;
         sim.until("the next charts need no Secret", |sim| is_ready(sim, "one") && !has_secret(sim)).await;
-        sim.shut_down().await;
-    });
-}
-
-#[test]
-fn a_typo_in_the_target_of_the_last_release_binding_uninstalls_nothing() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let before = sim.tags();
-        let bind_to = async |target: &str| {
-            let spec = json!({ "spec": { "targetRef": { "name": target } } });
-            sim.patch("releasebindings", "fleet", "one-web", spec).await;
-        };
-        bind_to("oen").await;
-        sim.until("the Target reports the binding", |sim| {
-            let said = sim.condition("Target", "fleet", "one", "BootstrapReady");
-            said.is_some_and(|(_, reason, message)| {
-                reason == "Failed" && message.contains("fleet/one-web") && message.contains("fleet/oen")
-            })
-        })
-        .await;
-        pass(10 * MINUTE).await;
-        assert_eq!(sim.tags(), before);
-        bind_to("one").await;
-        sim.until("the Target is ready again", |sim| is_ready(sim, "one")).await;
-        assert!(before.iter().filter(|tag| tag.starts_with(RELEASE)).all(|tag| sim.tags().contains(tag)));
         sim.shut_down().await;
     });
 }

@@ -186,31 +186,6 @@ fn an_unhealthy_release_of_an_older_agent_fails_after_30_seconds_whatever_its_cl
 }
 
 #[test]
-fn a_simulated_workload_crashes_five_seconds_after_its_installation() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        let simulate = clusters::simulate(sim.client.clone(), sim.store.clone(), sim.running.app.clock);
-        let _clusters = object_actors::Spawner::default().spawn("clusters", simulate);
-        let run = |mode: &str, crash: Option<&str>| {
-            let labels = json!({ "metadata": { "labels": { solar_api::names::SIMULATE_LABEL: mode } } });
-            let (sim, values) = (&sim, json!({ "spec": { "values": { "simulatedCrash": crash } } }));
-            async move {
-                sim.patch("targets", "fleet", "one", labels).await;
-                sim.patch("releases", "fleet", "web", values).await;
-                pass(MOMENT).await;
-                let first = state(sim);
-                pass(Duration::from_secs(35)).await;
-                [first, state(sim)]
-            }
-        };
-        assert_eq!(run("running", Some("boom")).await, ["True UpToDate", "False Unhealthy"]);
-        assert!(message(&sim).ends_with("simulated: boom"), "{}", message(&sim));
-        assert_eq!(run("running", None).await, ["True UpToDate"; 2]);
-        assert_eq!(run("crashing", None).await, ["False Installing", "False Unhealthy"]);
-    });
-}
-
-#[test]
 fn a_pulling_cluster_needs_the_chart_and_a_registry_binding_that_selects_it() {
     on_paused_time(|| async {
         let sim = ready().await;

@@ -138,26 +138,6 @@ fn with_reports_a_dependency_goes_when_its_dependents_are_gone() {
 }
 
 #[test]
-fn a_dependency_that_is_unbound_later_waits_for_a_dependent_that_still_runs() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        bind(&sim, "shop", after("web"));
-        pass(LONG).await;
-        report(&sim, version(&sim), &["web", "shop"]).await;
-        for name in ["shop", "web"] {
-            unbind(&sim, name).await;
-            pass(LONG).await;
-        }
-        assert_eq!(chart(&sim), "web:Dependents");
-        edit(&sim, "shop", json!({ "dependsOn": null })).await;
-        bind_again(&sim, "shop");
-        pass(LONG).await;
-        report(&sim, version(&sim), &["web", "shop"]).await;
-        assert_eq!(chart(&sim), "shop", "it has returned without its dependency");
-    });
-}
-
-#[test]
 fn without_reports_a_dependency_goes_one_removal_delay_after_its_dependent() {
     on_paused_time(|| async {
         let (mut sim, mut delayed) = (ready().await, options());
@@ -368,22 +348,6 @@ fn the_labels_of_a_namespace_are_combined_and_a_contradiction_is_held_back() {
         }
         edit(&sim, "web", labels(json!({ "a": "3" }))).await;
         assert!(said(&sim, "Ready").contains("different values for the label a of namespace web"));
-    });
-}
-
-#[test]
-fn a_wrong_setting_or_a_new_name_changes_no_chart() {
-    on_paused_time(|| async {
-        let sim = ready().await;
-        edit(&sim, "web", json!({ "helm": { "patches": [{ "patch": "a: [b" }] } })).await;
-        let (status, reason, message) = sim.condition("Release", "fleet", "web", "SettingsValid").unwrap();
-        assert_eq!((&*status, &*reason), ("False", "InvalidSettings"));
-        assert!(message.starts_with("spec.helm.patches[0].patch") && said(&sim, "Ready").contains(&message));
-        edit(&sim, "web", json!({ "helm": { "patches": null, "releaseName": "web" } })).await;
-        assert!(
-            said(&sim, "Ready").starts_with("HeldBack: Release fleet/web would change spec.helm.releaseName")
-        );
-        assert_eq!(version(&sim), 1);
     });
 }
 

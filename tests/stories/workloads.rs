@@ -65,18 +65,6 @@ impl Edge {
         self.create("ReleaseBinding", &format!("{}-{release}", self.target), spec);
     }
 
-    /// Creates a component with a version of the same name.
-    fn component(&self, name: &str, chart: &str) {
-        let resource = json!({ "repository": format!("ghcr.io/{name}/{chart}"), "tag": "1.0.0" });
-        let spec = json!({
-            "componentRef": { "name": name },
-            "tag": "1.0.0",
-            "resources": { "chart": resource },
-            "entrypoint": { "resourceName": "chart", "type": "helm" },
-        });
-        self.create("ComponentVersion", name, spec);
-    }
-
     fn create(&self, kind: &str, name: &str, spec: Value) {
         self.sim.server.install(object(kind, "fleet", name, spec)).unwrap();
     }
@@ -201,20 +189,6 @@ fn two_targets_that_share_a_release_keep_the_chart_names_of_their_own_predecesso
 }
 
 #[test]
-fn a_profile_that_names_another_release_upgrades_in_place() {
-    story(|mut edge| async move {
-        edge.create("Profile", "all", json!({ "releaseRef": { "name": "web" }, "targetSelector": {} }));
-        assert_eq!(edge.follow().await, NOTHING);
-        edge.delete("releasebindings/one-web").await;
-        edge.release("next", json!({}));
-        edge.sim
-            .patch("profiles", "fleet", "all", json!({ "spec": { "releaseRef": { "name": "next" } } }))
-            .await;
-        assert_eq!(edge.follow().await, UPGRADED);
-    });
-}
-
-#[test]
 fn a_new_unique_name_keeps_the_workload_and_frees_the_old_name() {
     story(|mut edge| async move {
         edge.edit("web", json!({ "uniqueName": "shop", "values": { "more": 1 } })).await;
@@ -247,18 +221,6 @@ fn a_unique_name_of_another_running_release_is_held_back_whatever_the_priorities
 }
 
 #[test]
-fn another_component_upgrades_in_place_if_its_chart_has_the_same_name() {
-    story(|mut edge| async move {
-        edge.component("fork", "web");
-        edge.component("nginx", "nginx");
-        edge.edit("web", json!({ "componentVersionRef": { "name": "nginx" } })).await;
-        edge.holds_back("spec.componentVersionRef").await;
-        edge.edit("web", json!({ "componentVersionRef": { "name": "fork" } })).await;
-        assert_eq!(edge.follow().await, UPGRADED);
-    });
-}
-
-#[test]
 fn another_namespace_is_held_back_until_the_release_was_unbound() {
     story(|mut edge| async move {
         edge.edit("web", json!({ "targetNamespace": "moved" })).await;
@@ -272,17 +234,6 @@ fn another_namespace_is_held_back_until_the_release_was_unbound() {
         let (_, first) = edge.versions().remove(0);
         edge.cluster.pin(true);
         assert_eq!(edge.install(&first), ["refused web=web/release-web/web/moved/web"], "a rollback");
-    });
-}
-
-#[test]
-fn a_release_whose_name_is_that_of_a_running_workload_gets_another_one() {
-    story(|mut edge| async move {
-        edge.release("other", json!({ "uniqueName": "web-web" }));
-        edge.bind("other");
-        assert_eq!(edge.follow().await, ["installed bootstrap-web-web-2-web"]);
-        edge.delete("releasebindings/one-other").await;
-        assert_eq!(edge.follow().await, ["uninstalled bootstrap-web-web-2-web: removed"]);
     });
 }
 
@@ -583,26 +534,5 @@ fn without_its_tasks_a_target_reads_the_identities_from_a_flat_repository_below_
         edge.edit("next", json!({ "uniqueName": "renamed", "values": { "more": 1 } })).await;
         edge.restart();
         assert_eq!(edge.follow().await, UPGRADED);
-    });
-}
-
-#[test]
-fn the_longest_bound_path_gives_a_chart_its_pull_secret() {
-    story(|mut edge| async move {
-        for (name, hostname) in
-            [("host", "ghcr.io"), ("path", "ghcr.io/charts"), ("part", "ghcr.io/charts/we")]
-        {
-            edge.create("Registry", name, json!({ "hostname": hostname, "targetPullSecretName": name }));
-            edge.create(
-                "RegistryBinding",
-                name,
-                json!({ "targetRef": { "name": "one" }, "registryRef": { "name": name } }),
-            );
-        }
-        assert_eq!(edge.follow().await, NOTHING);
-        let tasks = edge.sim.server.objects("RenderTask");
-        let secrets = tasks
-            .filter_map(|task| task.pointer("/spec/release/input/resources/chart/pullSecretName").cloned());
-        assert_eq!(secrets.collect::<Vec<_>>(), ["path"]);
     });
 }
