@@ -12,7 +12,7 @@ pub fn page(name: &str, format: Format) -> Option<Page> {
     let page = if name.is_empty() { None } else { Some(manual::Page::find(name)?) };
     let text = match (page, format) {
         (None, Format::Html) => html::manual("Manual", &manual::html::contents()),
-        (Some(page), Format::Html) => html::manual(&page.title(), &manual::html::page_as(page, name)),
+        (Some(page), Format::Html) => html::manual(&page.title(), &manual::html::page(page)),
         (None, _) => return Some(Page::text(StatusCode::OK, manual::contents())),
         (Some(_), _) => return Some(Page::text(StatusCode::OK, manual::read(name).ok()?)),
     };

@@ -1,9 +1,8 @@
 //! The manual as HTML, for the debug port.
 
-use maud::html;
 use pulldown_cmark::{Event, Tag, TagEnd};
 
-use super::{PAGES, Page, Place, join, list, moves, name_of};
+use super::{PAGES, Page, list};
 
 /// The path below which the debug port serves the pages.
 pub const PATH: &str = "/debug/docs";
@@ -20,19 +19,7 @@ pub fn contents() -> String {
 
 /// Returns a page. Links to files that the program does not carry become plain text.
 pub fn page(page: &Page) -> String {
-    page_as(page, page.name)
-}
-
-/// Returns a page that was asked for as `name`, with every anchor that this name has ever had. A browser does not send the
-/// anchor, so no redirect could translate it.
-pub fn page_as(page: &Page, name: &str) -> String {
-    let name = name_of(name);
-    let anchors: Vec<_> = page.headings().iter().map(super::Heading::anchor).collect();
-    let old = moves::anchors(&name).into_iter().filter(|anchor| !anchors.contains(anchor));
-    let (here, elsewhere): (Vec<_>, Vec<_>) = old
-        .filter_map(|anchor| moves::resolve(&name, &anchor).map(|place| (anchor, place)))
-        .partition(|(_, place)| place.page.name == page.name);
-    let mut anchors = anchors.into_iter();
+    let mut anchors = page.headings().into_iter().map(|heading| heading.anchor());
     let mut is_link = false;
     let events = page.events().filter_map(|(event, _)| match event {
         Event::Start(Tag::Heading { level, classes, attrs, .. }) => {
@@ -49,33 +36,9 @@ pub fn page_as(page: &Page, name: &str) -> String {
         Event::InlineHtml(text) => Some(Event::Text(text)),
         _ => Some(event),
     });
-    let events = events.flat_map(|event| {
-        let before = match &event {
-            Event::Start(Tag::Heading { id: Some(id), .. }) => Some(old_anchors(&here, id)),
-            _ => None,
-        };
-        before.map(|html| Event::Html(html.into())).into_iter().chain([event])
-    });
-    let mut html = [pointers(&elsewhere), old_anchors(&here, "")].concat();
+    let mut html = String::new();
     pulldown_cmark::html::push_html(&mut html, events);
     html
-}
-
-/// Returns an empty element for each old anchor of the section `anchor`.
-fn old_anchors(moved: &[(String, Place)], anchor: &str) -> String {
-    html! { @for (old, place) in moved { @if place.anchor == anchor { span id=(old) {} } } }.into_string()
-}
-
-/// Returns a link for each section that is now on another page. A browser only shows the one that the address names.
-fn pointers(moved: &[(String, Place)]) -> String {
-    let pointers = html! {
-        @if !moved.is_empty() { style { ".moved:not(:target) { display: none; }" } }
-        @for (old, place) in moved {
-            @let address = join(place.page.name, &place.anchor);
-            p.moved id=(old) { strong { "This section has moved to " a href={ (PATH) "/" (address) } { (address) } "." } }
-        }
-    };
-    pointers.into_string()
 }
 
 /// Returns where a link on the page `from` leads on the debug port.

@@ -1,7 +1,6 @@
 //! The manual, which the program carries because many of its users have no internet.
 
 pub mod html;
-mod moves;
 mod pages;
 mod search;
 
@@ -31,22 +30,6 @@ pub struct Page {
     group: &'static str,
 }
 
-/// A page or a section of the current manual.
-#[derive(Debug)]
-struct Place {
-    page: &'static Page,
-    /// Empty for the whole page.
-    anchor: String,
-    text: &'static str,
-}
-
-impl Place {
-    fn at(name: &str, anchor: &str) -> Option<Self> {
-        let page = Page::named(name)?;
-        Some(Self { page, anchor: anchor.to_owned(), text: page.section(anchor)? })
-    }
-}
-
 /// A heading of a page.
 #[derive(Debug)]
 struct Heading {
@@ -65,12 +48,9 @@ impl Heading {
 }
 
 impl Page {
-    /// Finds a page by its name or its file, in any case. A former name finds the page that has its content.
-    pub fn find(name: &str) -> Option<&'static Self> {
-        moves::resolve(&name_of(name), "").map(|place| place.page)
-    }
-
-    fn named(name: &str) -> Option<&'static Self> {
+    /// Finds a page by its name or its file, in any case.
+    pub fn find(spelled: &str) -> Option<&'static Self> {
+        let name = name_of(spelled);
         PAGES.iter().find(|page| page.name == name)
     }
 
@@ -134,7 +114,7 @@ fn name_of(spelled: &str) -> String {
     page.map_or(file.trim_end_matches(".md"), |page| page.name).to_owned()
 }
 
-/// Returns the Markdown of `PAGE` or `PAGE#SECTION`, without comments. The addresses of earlier manuals work, too.
+/// Returns the Markdown of `PAGE` or `PAGE#SECTION`, without comments.
 ///
 /// # Errors
 /// Suggests three addresses for an unknown page, and names the sections of a known one.
@@ -146,11 +126,11 @@ pub fn read(address: &str) -> Result<String, String> {
             search::nearest(PAGES, name).join(", ")
         ));
     };
-    let place = moves::resolve(&name_of(name), &anchor.to_lowercase()).ok_or_else(|| {
+    let section = page.section(&anchor.to_lowercase()).ok_or_else(|| {
         let anchors = page.anchors().join(", ");
         format!("the page {} has no section {anchor:?}. Its sections are: {anchors}", page.name)
     })?;
-    let lines: Vec<_> = place.text.lines().filter(|line| !line.starts_with("<!--")).collect();
+    let lines: Vec<_> = section.lines().filter(|line| !line.starts_with("<!--")).collect();
     Ok(lines.join("\n").replace("\n\n\n", "\n\n").trim_end().to_owned() + "\n")
 }
 

@@ -124,7 +124,7 @@ mod tests {
             if path.is_dir() && !path.ends_with("adr") {
                 paths.extend(path.read_dir().unwrap().map(|entry| entry.unwrap().path()));
             } else if path.extension().is_some_and(|it| it == "md") && !path.ends_with("docs/README.md") {
-                let page = Page::named(&path.file_stem().unwrap().to_string_lossy());
+                let page = Page::find(&path.file_stem().unwrap().to_string_lossy());
                 assert_eq!(page.map(|page| root.join(page.path)), Some(path));
             }
         }

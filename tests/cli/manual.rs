@@ -125,62 +125,6 @@ fn docs_prints_the_pages_a_page_or_a_section() {
 }
 
 #[test]
-fn links_to_renamed_and_merged_pages_lead_to_their_sections() {
-    for (address, heading) in [
-        ("tasks#roll-back", "Undo a change"),
-        ("changes", "Set values"),
-        ("migrate", "Migrate from SolAr, Porch or kpt"),
-        ("clusters#failures", "Failures"),
-        ("conditions", "Kinds and conditions"),
-        ("docs/limits.md", "Size limits"),
-        ("mistakes#held-releases", "Held Releases"),
-        ("plan", "Preview a change"),
-        ("plan#input", "Preview a change"),
-        ("plan#what-it-does-not-show", "What it cannot see"),
-        ("values", "Set values"),
-        ("values#overrides", "Overrides"),
-        ("values#values-from-the-target", "Values from the Target"),
-        ("values#limits", "Values per cluster"),
-        ("targetreport", "TargetReport"),
-        ("targetreport#fields", "Fields"),
-        ("targetreport#states", "States"),
-        ("targetreport#conditions", "Conditions"),
-        ("targetreport#charts-that-a-report-keeps", "Charts that a report keeps"),
-        ("protection", "Finalizers"),
-        ("docs/protection.md", "Finalizers"),
-        ("protection#find-out-what-blocks-a-deletion", "Find out what blocks a deletion"),
-        ("protection#the-secret-was-deleted-first", "Delete a namespace"),
-        ("RenderTask", "RenderTask"),
-        ("rendertask#fields", "Fields of a RenderTask"),
-        ("rendertask.md#conditions", "Conditions of a RenderTask"),
-        ("rendertask#failed-attempts", "Failed attempts"),
-        ("rendertask#events", "Events of a RenderTask"),
-        ("rendertask#credentials", "Credentials"),
-        ("renderartifact", "RenderArtifact and RenderBinding"),
-        ("renderartifact#fields", "Fields of a RenderArtifact"),
-        ("renderartifact#renderartifact", "Fields of a RenderArtifact"),
-        ("renderartifact#renderbinding", "Fields of a RenderBinding"),
-        ("renderartifact#conditions", "Conditions of a RenderArtifact"),
-        ("renderartifact#events", "Events of a RenderArtifact"),
-        ("renderartifact#lifecycle-of-tags", "Lifecycle of tags"),
-        ("renderartifact#registries-with-several-hostnames", "Move a registry"),
-    ] {
-        let section = manual::read(address).unwrap();
-        assert_eq!(section.lines().next().unwrap().trim_start_matches(['#', ' ']), heading, "{address}");
-        // In a browser, the only element with this anchor comes before the same heading, or links to it.
-        let Some((name, anchor)) = address.split_once('#') else { continue };
-        let html = manual::html::page_as(manual::Page::find(name).unwrap(), name);
-        let parts: Vec<_> = html.split(&format!(" id=\"{anchor}\"")).collect();
-        let [_, after] = parts[..] else { panic!("{address}: {} anchors", parts.len() - 1) };
-        if let Some(link) = after.strip_prefix("><strong>This section has moved to <a href=\"/debug/docs/") {
-            assert_eq!(manual::read(link.split('"').next().unwrap()).unwrap(), section, "{address}");
-        } else {
-            assert!(after.split("</h").next().unwrap().ends_with(&format!(">{heading}")), "{address}");
-        }
-    }
-}
-
-#[test]
 fn docs_finds_the_section_about_a_word() {
     for (word, address) in [
         ("undo", "undo"),
