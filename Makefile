@@ -1,5 +1,5 @@
 # Commands for contributors and CI, the fastest first.
-.PHONY: help tables check test test-simulated test-system test-all full test-fast test-build program tools sim digests mutants semver lint lint-rest fmt crds docs chart image bench fuzz real-node dev
+.PHONY: help tables check test test-simulated test-system test-all full test-build program tools sim digests mutants lint lint-rest fmt crds docs chart image bench fuzz real-node dev
 
 CARGO ?= cargo
 # The Kubernetes version for the tests, if not the one in tests/tools/kubernetes/go.mod.
@@ -32,8 +32,6 @@ else
 	$(CARGO) test --no-fail-fast -- --quiet
 endif
 
-test-fast: test
-
 check: lint test ## Lint, and run the quick tier
 
 test-simulated: ## Run the simulated tier: the whole controller in virtual time, and the known seeds
@@ -49,7 +47,7 @@ test-all: test-build ## Run all three tiers, or with ONLY=TEXT the tests of any 
 full: ## Run every check, with the real Flux and 15 minutes of fresh seeds; needs helm-controller on the PATH
 	@command -v helm-controller >/dev/null || { echo 'helm-controller is missing: put it on the PATH' >&2; exit 1; }
 	$(MAKE) tools
-	$(MAKE) lint lint-rest semver
+	$(MAKE) lint lint-rest
 	CI=true $(MAKE) test-all
 	$(MAKE) sim
 
@@ -68,18 +66,6 @@ digests: ## Print a digest of the controller's writes for each known seed, and f
 
 mutants: ## Check that the tables notice each change of a rule for holds and removals; needs cargo-mutants
 	$(CARGO) mutants --profile dev --package solar-core --file 'crates/model/solar-core/src/targets/next/*.rs' --cargo-arg=--lib -- -- targets::next
-
-RELEASED ?= 822a78b2
-# The crates of that commit which do not call themselves internal, and which can be published.
-LIBRARIES = $(shell git ls-tree -r --name-only $(RELEASED) crates | grep -E '^crates/([^/]+/){1,2}Cargo.toml$$' | while read -r file; do \
-	git show $(RELEASED):$$file | grep -qE '^(description = .*an internal crate|publish = false)' || basename $${file%/*}; done)
-# Without a shared folder, the dependencies are compiled again for each crate, and for each of its two versions.
-semver: export CARGO_BUILD_BUILD_DIR := $(TARGET_DIR)/semver-build
-semver: ## Compare the library crates with the commit RELEASED; skipped without cargo-semver-checks
-	@if $(CARGO) semver-checks --version >/dev/null 2>&1; then \
-		$(CARGO) semver-checks --baseline-rev $(RELEASED) --release-type minor \
-			$(addprefix --package ,$(filter-out solar-core,$(LIBRARIES))); \
-		else echo 'skipped: cargo-semver-checks is missing, so the library crates are not compared' >&2; fi
 
 lint: ## Check formatting and lints; warnings are errors
 	$(CARGO) fmt --all --check

@@ -1143,6 +1143,12 @@ spec:
                     format: date-time
                     nullable: true
                     type: string
+                  movedVersion:
+                    description: >-
+                      The version for which the repository has other content now, while `Following`
+                      has the reason `TagMoved`.
+                    nullable: true
+                    type: string
                   range:
                     description: The value of `spec.chart.version` for which the version was chosen.
                     type: string

@@ -1,13 +1,11 @@
 //! The ports to the outside world. Each adapter is the only place that talks to its system.
 
-pub mod bucket;
 pub mod clock;
 pub mod cpu;
 pub mod git;
 pub mod kubernetes;
 pub mod leader_only;
 pub mod leadership;
-pub(crate) mod log_targets;
 pub mod memory;
 pub mod rng;
 pub mod traces;

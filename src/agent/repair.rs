@@ -98,6 +98,5 @@ async fn carry_out(agent: &Agent, name: &str, repair: &Repair) -> Result<(), Str
             let Some(value) = hooks.annotation() else { return Ok(()) };
             flux::annotate(agent, &helm_releases, name, &[POST_INSTALL_ANNOTATION], value).await
         }
-        _ => Ok(()),
     }
 }

@@ -15,9 +15,9 @@ use tokio::time::Instant;
 use super::View;
 use super::page::{Document, Mark, Value};
 use super::times::{Times, between};
+use crate::actors::availability::bucket::BURST;
 use crate::actors::shared::app::App;
 use crate::actors::shared::observed::{Observed, WatchName, WatchState};
-use crate::adapters::bucket::BURST;
 
 /// The maximum number of running jobs that are listed.
 const MAX_JOBS: usize = 100;

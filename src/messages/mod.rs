@@ -1,7 +1,8 @@
 //! The messages between actors: one file for each receiver.
 //!
 //! A message names objects by key, and the receiver reads them from the cache. Actors of objects get their messages
-//! through [`object_actors::Actors::send`].
+//! through [`object_actors::Actors::send`]. The exception is [`target::TakeRevision`], with which a Release hands a revision to
+//! its Targets.
 
 pub mod availability;
 pub mod component_version;

@@ -94,7 +94,7 @@ impl Collector {
     fn new() -> Result<Self, Box<dyn Error>> {
         let client = reqwest::Client::builder()
             .timeout(REQUEST_TIMEOUT)
-            .proxy(oci_registry::ProxyRules::from_env().for_reqwest())
+            .proxy(net_settings::proxy::ProxyRules::from_env().for_reqwest())
             // Another server must not get the headers, which may contain a token.
             .redirect(redirect::Policy::none())
             // Between two batches nothing would notice that a connection was closed.

@@ -56,7 +56,7 @@ fn release_with(severity: Severity, namespace: &str, is_broken: bool) -> Value {
         _ if !is_broken => {}
         Severity::Outage => spec["values"] = json!({ "simulatedFailure": "out of memory" }),
         Severity::Loss => spec = json!({}),
-        _ => spec["componentVersionRef"] = json!({ "name": "wbe-1" }),
+        Severity::Stuck => spec["componentVersionRef"] = json!({ "name": "wbe-1" }),
     }
     release(namespace, severity.as_str(), spec)
 }
@@ -68,7 +68,7 @@ fn alert(severity: Severity) -> (&'static str, &'static str) {
         Severity::Loss => ("SolarReleaseLeaves", "warning"),
         Severity::Stuck => ("SolarReleaseHeld", "warning"),
         Severity::Waiting => ("SolarReleaseWaitsForPerson", "info"),
-        _ => ("SolarReleaseMissesTargets", "info"),
+        Severity::Warning => ("SolarReleaseMissesTargets", "info"),
     }
 }
 

@@ -919,6 +919,5 @@ fn essence(refusal: &Refusal) -> (&'static str, BTreeSet<String>) {
         }
         Refusal::LowerVersion(running) => ("lower version", [running.to_string()].into()),
         Refusal::NoRecord(missing) => ("no record", missing.values().cloned().collect()),
-        _ => panic!("{refusal:?}"),
     }
 }

@@ -6,7 +6,6 @@ mod availability;
 mod dev;
 mod examples;
 mod jobs;
-mod released_paths;
 mod renovate;
 mod required_packages;
 pub mod stages;

@@ -6,6 +6,7 @@
 //! cache when the check starts. An edited version thus keeps its place, and a deleted one is skipped without using a
 //! token.
 
+pub mod bucket;
 mod check;
 
 use std::collections::BTreeMap;
@@ -24,10 +25,9 @@ use solar_core::time::retry::FORGIVEN_AFTER;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+use self::bucket::{PACE, TokenBucket};
 use self::check::{CheckEnd, Refused, check, wanted};
 use super::shared::app::App;
-use crate::adapters::bucket::{PACE, TokenBucket};
-use crate::adapters::log_targets;
 use crate::messages::availability::{CheckManifest, StopChecking};
 use crate::messages::component_version::ComponentVersionMessage;
 
@@ -137,7 +137,7 @@ impl RegistryActor {
     /// the same order. The token bucket is kept, so that a restart causes no additional requests to registries.
     fn start_again(&mut self, reason: String) {
         metrics::counter!("solar_actor_restarts_total", "kind" => KIND).increment(1);
-        tracing::error!(target: log_targets::REGISTRY_ACTOR, reason, "the registry actor failed and is restarted");
+        tracing::error!(reason, "the registry actor failed and is restarted");
         self.turns = self.turns.emptied();
         for running in std::mem::take(&mut self.running).into_values() {
             running.stop.abort();
@@ -291,7 +291,7 @@ impl RegistryActor {
 
     /// Reports a failed result for a check whose task died.
     fn died(&self, version: &ObjectName, died: &Died) {
-        tracing::warn!(target: log_targets::REGISTRY_ACTOR, %version, %died, "an availability check had no result");
+        tracing::warn!(%version, %died, "an availability check had no result");
         metrics::counter!("solar_availability_checks_total", "result" => "died").increment(1);
         let Some((cached, subject)) = wanted(&self.app, version) else { return };
         let finding = AvailabilityFinding::Failed(format!(

@@ -27,7 +27,6 @@ use crate::actors::shared::app::App;
 use crate::actors::shared::error::package_job_failed;
 use crate::actors::shared::input::Work;
 use crate::adapters::kubernetes::{ApiError, Problem, json_patch, persistently};
-use crate::adapters::log_targets;
 use crate::adapters::memory::{Need, Reservation};
 use crate::messages::package_revision::PackageRevisionMessage;
 use crate::messages::render_pool::{Admission, RenderJob, Rendered, RunningJob, SlotGuard};
@@ -252,7 +251,7 @@ impl PackageJob {
                     }
                 }
                 Err(_) => {
-                    tracing::debug!(target: log_targets::PACKAGE_JOB, %name, "the results of the functions are not written");
+                    tracing::debug!(%name, "the results of the functions are not written");
                     break;
                 }
             }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use object_actors::{Action, Context, ReconcileReason, Reconciler};
+use object_actors::{Action, Context, Reconciler};
 use serde_json::json;
 use solar_api::names::{RELEASE_FINALIZER, ROLLOUT_ANNOTATION};
 use solar_api::{Release, RolloutCheck};
@@ -28,6 +28,7 @@ use super::shared::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep,
 use super::shared::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::release::ReleaseMessage;
+use crate::messages::target::TakeRevision;
 
 /// The actors of Releases.
 pub struct ReleaseKind;
@@ -178,9 +179,7 @@ fn hand_out(ctx: &Context<ReleaseKind>, decision: Option<&Decision>) {
         }
         roster.handed().clone()
     };
-    let affected = app.cache.hand_out(name, &handed);
-    let cause = solar_core::store::triggers::cause_of_work("Release", name, affected.len(), false);
-    app.actors.wake_all(affected.iter().map(|key| (key, ReconcileReason::RelatedChange)), cause.as_ref());
+    app.hand_out(&TakeRevision { release: name.clone(), handed });
 }
 
 impl Explain for ReleaseKind {

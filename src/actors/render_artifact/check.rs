@@ -22,7 +22,7 @@ use super::memory::{RegistryAnswer, RenderArtifactKind};
 use super::own::{known, write_status};
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::{ReconcileError, failed_check};
-use crate::actors::shared::{bootstrap_history, signing, takeover};
+use crate::actors::shared::{bootstrap_history, second_writer, signing};
 use crate::adapters::kubernetes::Regarding;
 use crate::messages::target::TargetMessage;
 
@@ -132,9 +132,10 @@ async fn later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &
     let (target, own) = targets::latest_bootstrap(&app.cache.read(), artifact)?;
     let repository = &artifact.coordinates.repository;
     let (claim, registry) = (Claim::of(&app.cache.read(), artifact)?, &app.patient_registry);
-    let listed = takeover::listed(registry, endpoint, &claim).await.ok()??;
+    let listed = second_writer::listed(registry, endpoint, &claim).await.ok()??;
     // The chart of a successor is no sign of a restore.
-    if let Ok(Verdict::Replaced) = takeover::verify(app, registry, endpoint, &claim, Some(&listed)).await {
+    if let Ok(Verdict::Replaced) = second_writer::verify(app, registry, endpoint, &claim, Some(&listed)).await
+    {
         return None;
     }
     let highest = listed.last().copied().filter(|it| *it > own)?;

@@ -20,7 +20,7 @@ use super::api::stays;
 use super::credentials::{any_endpoint, cleanup_fingerprint};
 use super::memory::{CLEANUP_TIMEOUT, Cleaned, RegistryAnswer, RenderArtifactKind};
 use super::own::{emit, event, lock, log_cleanup, with_view, write_status};
-use super::{other_hosts, takeover};
+use super::{other_hosts, second_writer};
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::{CleanupFailure, Consequence, Failed, ReconcileError, consequence};
 use crate::actors::shared::{access, signing};
@@ -103,7 +103,7 @@ async fn delete_tag(
     progress: &mut UntagProgress,
 ) -> Result<Cleaned, CleanupFailure> {
     let endpoint = any_endpoint(app, artifact).await?;
-    if takeover::before_deletion(app, artifact, &endpoint).await? == Verdict::Replaced {
+    if second_writer::before_deletion(app, artifact, &endpoint).await? == Verdict::Replaced {
         return Ok(Cleaned::Replaced);
     }
     if let Some(other) = other_hosts::needed_by(app, artifact, &endpoint).await? {

@@ -1,6 +1,6 @@
 //! The actor of a RenderArtifact: the lock on one tag.
 //!
-//! It is the only writer of its artifact and of the artifact's bindings, apart from the mark of a takeover. It first serves
+//! It is the only writer of its artifact and of the artifact's bindings, apart from the mark of a second writer. It first serves
 //! requests in order, and then takes the steps that the core plans. Checks and cleanups of the tag run in background tasks, so
 //! that a slow registry does not block a reconcile.
 
@@ -14,7 +14,7 @@ mod memory;
 mod other_hosts;
 mod own;
 mod requests;
-mod takeover;
+mod second_writer;
 mod unbound;
 
 use std::sync::Arc;
@@ -41,7 +41,7 @@ use super::shared::app::App;
 use super::shared::error::ReconcileError;
 use super::shared::explain::Explain;
 use super::shared::finalizers::protect;
-use super::shared::takeover::set_mark;
+use super::shared::second_writer::set_mark;
 use super::shared::unreadable;
 use super::watch::barrier::ROUND_TIMEOUT;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, add_finalizer, remove_finalizer};

@@ -426,7 +426,7 @@ async fn create(
     registry: &ObjectName,
     render_task: &str,
 ) -> Result<Option<Coordinates>, ReconcileError> {
-    let annotations = super::takeover::annotations(&ctx.app.cache.read(), owner, coordinates, registry);
+    let annotations = super::second_writer::annotations(&ctx.app.cache.read(), owner, coordinates, registry);
     let artifact = RenderArtifact {
         metadata: ObjectMeta {
             annotations,

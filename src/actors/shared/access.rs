@@ -22,7 +22,6 @@ use thiserror::Error;
 
 use super::app::App;
 use crate::adapters::kubernetes::ApiError;
-use crate::adapters::log_targets;
 
 /// Why a registry may not be used.
 #[derive(Debug, Error)]
@@ -292,11 +291,7 @@ async fn is_swept_away(app: &App, artifact: &CachedRenderArtifact) -> bool {
         registry_ref: None,
     };
     let closed = app.api.is_closed_to(name, &RenderArtifact::new(&name.name, spec)).await;
-    closed
-        .inspect_err(
-            |error| tracing::debug!(target: log_targets::ACCESS, %error, "the remembered grant is not used"),
-        )
-        .unwrap_or(false)
+    closed.inspect_err(|error| tracing::debug!(%error, "the remembered grant is not used")).unwrap_or(false)
 }
 
 /// Returns a Secret that is at most a second old.

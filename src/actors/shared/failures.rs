@@ -2,8 +2,6 @@
 
 use solar_core::naming::object::ObjectName;
 
-use crate::adapters::log_targets;
-
 /// Logs a change between two statuses of an object. `before` and `now` are the reasons of its failure, if any;
 /// `message` is the text of the current status.
 pub fn log_change(
@@ -16,10 +14,10 @@ pub fn log_change(
     match (before, now) {
         // A field named "message" would replace the text of the line in JSON.
         (_, Some(reason)) if before != now => {
-            tracing::warn!(target: log_targets::FAILURES, kind, %name, reason, cause = message, "an object is failing");
+            tracing::warn!(kind, %name, reason, cause = message, "an object is failing");
         }
         (Some(_), None) => {
-            tracing::info!(target: log_targets::FAILURES, kind, %name, "an object has recovered");
+            tracing::info!(kind, %name, "an object has recovered");
         }
         _ => {}
     }

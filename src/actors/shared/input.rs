@@ -9,7 +9,6 @@ use solar_core::time::interruption::{self, Halted};
 
 use super::app::App;
 use crate::adapters::kubernetes::{Expect, Namespaced, kind_name, persistently};
-use crate::adapters::log_targets;
 use crate::adapters::memory::{Need, Reservation};
 
 /// A piece of work for an object.
@@ -71,7 +70,7 @@ impl Work<'_> {
         if let Err(error) =
             persistently(|| app.api.merge::<PartialObjectMeta<K>>(self.object, expect, change.clone())).await
         {
-            tracing::debug!(target: log_targets::INPUT, %error, "the note about an attempt is not written");
+            tracing::debug!(%error, "the note about an attempt is not written");
         }
     }
 }

@@ -12,6 +12,6 @@ pub(super) mod input;
 pub mod observed;
 pub mod pending_writes;
 pub mod references;
+pub(super) mod second_writer;
 pub(super) mod signing;
-pub(super) mod takeover;
 pub(super) mod unreadable;

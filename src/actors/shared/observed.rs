@@ -10,7 +10,7 @@ use solar_explain::{Object, UNWRITTEN_FOR, Unwritten};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::adapters::bucket::{BURST, TokenBucket};
+use crate::actors::availability::bucket::{BURST, TokenBucket};
 use crate::adapters::kubernetes::Holder;
 
 /// Maximum number of refused statuses that are kept.

@@ -63,7 +63,7 @@ fn ask(
 ) -> Result<(), ReconcileError> {
     let to = ActorKey::new(RENDER_ARTIFACT, ctx.key.object.sibling(artifact.clone()));
     ctx.send(&to, request).map_err(|undelivered| {
-        ctx.memory().core.undelivered(artifact);
+        ctx.memory().core.requests.undelivered(artifact);
         ReconcileError::Undelivered { to, undelivered }
     })
 }

@@ -88,7 +88,7 @@ impl Reconciler for TargetKind {
         let action = Action::from([plan.wake_after, next_check, told].into_iter().flatten().min());
         // The push of the bootstrap chart only counts while changes are collected. A slow registry would hold up the rollout,
         // and the render pool has a limit of its own.
-        let is_unfinished = plan.is_preparing || ctx.memory().core.awaits_effect();
+        let is_unfinished = plan.is_preparing || ctx.memory().core.requests.awaits_effect();
         Ok(action.unfinished(is_unfinished).weighing(weight).postponed(plan.has_postponed))
     }
 
@@ -102,7 +102,7 @@ impl Reconciler for TargetKind {
     }
 
     fn awaits_results(app: &App, key: &ActorKey, memory: &Self::Memory) -> bool {
-        memory.core.awaits_results(&app.cache.read(), &key.object)
+        memory.core.requests.awaits_results(&app.cache.read(), &key.object)
     }
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
@@ -119,7 +119,7 @@ impl Reconciler for TargetKind {
         let (uid, graces) = (memory.uid, memory.core.graces);
         Box::new(move || {
             let mut core = TargetState::default();
-            core.assign_version(version);
+            core.versions.assign_version(version);
             core.graces = graces;
             ObjectMemory { pending: None, uid, core }
         })
@@ -134,7 +134,7 @@ fn current(ctx: &Context<TargetKind>) -> Option<Arc<CachedTarget>> {
         while let Some(received) = ctx.next_message() {
             // An idle Target has no memory, and so seems new. This message is about its name, so it counts in any case.
             if let (TargetMessage::LaterChart { registry, version }, Some(_)) = (received.message, &target) {
-                ctx.memory().core.saw_later_chart(version, registry);
+                ctx.memory().core.versions.saw_later_chart(version, registry);
             }
         }
     }
@@ -157,7 +157,7 @@ fn store_lookup_result(ctx: &mut Context<TargetKind>, target: &CachedTarget) {
         access::fingerprint(&cache, "Target", &ctx.key.object.namespace, Some(&target.registry))
     };
     let (now, jitter, finding) = (ctx.app.now(), ctx.rng.f64(), ctx.found.take());
-    ctx.memory().core.looked_up(finding, fingerprint, now, jitter);
+    ctx.memory().core.versions.looked_up(finding, fingerprint, now, jitter);
 }
 
 /// Answers questions until there is a plan. There are two kinds of questions, so a third one means that the input has changed.
@@ -185,9 +185,15 @@ fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> Result<TargetPlan, 
                 if let BindAnswer::Refused { cause, .. } = &answer {
                     hurry_under_quota(&ctx.app, cause);
                 }
-                state.answered(received.from.object.name.clone(), answer, ctx.app.clock.moment(received.at));
+                state.requests.answered(
+                    received.from.object.name.clone(),
+                    answer,
+                    ctx.app.clock.moment(received.at),
+                );
             }
-            TargetMessage::LaterChart { registry, version } => state.saw_later_chart(version, registry),
+            TargetMessage::LaterChart { registry, version } => {
+                state.versions.saw_later_chart(version, registry);
+            }
             TargetMessage::BindAnswered { .. } | TargetMessage::Unbound => {}
         }
     }
@@ -258,7 +264,7 @@ fn tell_releases(ctx: &Context<TargetKind>, deliveries: Vec<Delivery>) -> Result
 /// Returns whether `action` should be taken now, and records it if so.
 fn begin(ctx: &Context<TargetKind>, action: RecentAction) -> bool {
     let now = ctx.app.now();
-    ctx.memory().core.begin(action, now)
+    ctx.memory().core.requests.begin(action, now)
 }
 
 /// The result of a step.
@@ -345,7 +351,7 @@ async fn perform(
         }
         TargetStep::LookUpBootstrapHistory { registry, up_to, .. } => {
             let now = ctx.app.now();
-            if !ctx.is_background_running && ctx.memory().core.may_look_up(now) {
+            if !ctx.is_background_running && ctx.memory().core.versions.may_look_up(now) {
                 let host =
                     ctx.app.cache.read().registries.get(registry).map(|found| found.hostname.host.clone());
                 let (app, since) = (ctx.app.clone(), restored_before(ctx, target));
@@ -380,7 +386,7 @@ async fn perform(
 fn restored_before(ctx: &Context<TargetKind>, target: &CachedTarget) -> Timestamp {
     let (app, now) = (&ctx.app, ctx.app.clock.wall_exact());
     let is_renewed = target.status.get().writer.is_some_and(|it| target.had_id(&it));
-    if is_renewed || ctx.memory().core.has_assigned() {
+    if is_renewed || ctx.memory().core.versions.has_assigned() {
         return now;
     }
     now.saturating_sub(app.now().duration_since(app.began())).unwrap_or(now)
@@ -414,7 +420,7 @@ fn keep(ctx: &Context<TargetKind>, target: &Target) -> Arc<CachedTarget> {
 
 async fn protect_registry(ctx: &Context<TargetKind>, registry: &ObjectName) -> Result<(), ReconcileError> {
     let action = RecentAction::Protect(registry.clone());
-    if ctx.memory().core.is_recent(&action) {
+    if ctx.memory().core.requests.is_recent(&action) {
         return Ok(());
     }
     let meta = ctx.app.cache.read().registries.get(registry).map(|registry| registry.meta.clone());

@@ -22,7 +22,7 @@ use crate::actors::shared::error::ReconcileError;
 use crate::actors::shared::references::{adopt, controlled_by};
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::adapters::memory::Reservation;
-use crate::adapters::{log_targets, traces};
+use crate::adapters::traces;
 
 pub(super) async fn create_release_task(
     ctx: &Context<TargetKind>,
@@ -87,17 +87,16 @@ fn note_created(
     let state = &mut ctx.memory().core;
     let error = match made {
         Ok(done) => {
-            state.created(task);
+            state.requests.created(task);
             return Ok(done);
         }
         Err(error) => error,
     };
-    state.failed(&RecentAction::Create(task.clone()));
+    state.requests.failed(&RecentAction::Create(task.clone()));
     let Some(cause) = error.refusal() else { return Err(error) };
     hurry_under_quota(&ctx.app, &cause);
-    if state.refused(task, &cause, now) {
+    if state.requests.refused(task, &cause, now) {
         tracing::warn!(
-            target: log_targets::TARGET_TASKS,
             owner = %ctx.key.object, %task, cause, "a RenderTask was refused"
         );
     }
@@ -113,7 +112,7 @@ pub(super) async fn create_bootstrap_task(
     target: &CachedTarget,
     new_task: &NewBootstrapTask,
 ) -> Result<Done, ReconcileError> {
-    ctx.memory().core.assign_version(new_task.given);
+    ctx.memory().core.versions.assign_version(new_task.given);
     if !begin(ctx, RecentAction::Create(new_task.name.clone())) {
         return Ok(Done::Before);
     }
@@ -124,7 +123,7 @@ pub(super) async fn create_bootstrap_task(
         }
         let _reservation = reserve(ctx, &new_task.name, target.memory).await?;
         let userdata = questions::userdata(app, target).await?;
-        ctx.memory().core.expect(new_task.installation.clone().with_userdata(&userdata));
+        ctx.memory().core.versions.expect(new_task.installation.clone().with_userdata(&userdata));
         let spec =
             targets::bootstrap_task(target, new_task, userdata, is_plain_http(app, &new_task.registry));
         create_task(ctx, target, &new_task.name, spec).await
@@ -244,7 +243,7 @@ pub(super) async fn request_render(
     match ctx.app.api.merge::<RenderTask>(&ctx.key.object.sibling(name.clone()), expect, change).await {
         Ok(_) => Ok(Done::Now),
         Err(error) => {
-            ctx.memory().core.failed(&action);
+            ctx.memory().core.requests.failed(&action);
             Err(error.into())
         }
     }
@@ -265,7 +264,7 @@ pub(super) async fn adopt_task(
     match adopt::<RenderTask, Target>(&ctx.app, (&name, uid), owner).await {
         Ok(_) => Ok(Done::Now),
         Err(error) => {
-            ctx.memory().core.failed(&action);
+            ctx.memory().core.requests.failed(&action);
             Err(error)
         }
     }
@@ -285,7 +284,7 @@ pub(super) async fn delete_task(
         // It is already gone. A conflict means that another task has the name by now.
         Ok(None) | Err(ApiError { problem: Problem::Conflict, .. }) => Ok(Done::Before),
         Err(error) => {
-            ctx.memory().core.failed(&RecentAction::Delete(uid.into()));
+            ctx.memory().core.requests.failed(&RecentAction::Delete(uid.into()));
             Err(error.into())
         }
     }

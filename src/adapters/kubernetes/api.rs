@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use backoff::Backoff;
 use either::Either;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
@@ -27,10 +28,8 @@ const IN_FLIGHT: usize = 512;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum attempts of a persistent request.
 const TRIES: u32 = 3;
-/// Delay before the second attempt; doubled before the third.
-const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// If the API server asks for a longer delay than this, the request fails instead.
-const LONGEST_RETRY_DELAY: Duration = Duration::from_secs(5);
+/// Its delays. If the server asks for more than the longest one, the request is not repeated.
+const RETRY: Backoff = Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(5) };
 /// Maximum number of objects in one page of a list.
 const PAGE: u32 = 500;
 /// The kinds that a rollout writes thousands of times. A new check of the CRDs before each write would slow it down.
@@ -386,14 +385,14 @@ where
 
 /// Returns the delay before a failed request is repeated; `None` if it should not be.
 fn retry_delay(problem: &Problem, failures: u32) -> Option<Duration> {
-    let backoff = RETRY_DELAY * 2_u32.saturating_pow(failures);
+    let backoff = RETRY.full(failures);
     let delay = match problem {
         Problem::Throttled(retry_after) => retry_after.unwrap_or(backoff),
         Problem::Unreachable(_) => backoff,
         Problem::Server { code, .. } if *code >= 500 => backoff,
         _ => return None,
     };
-    (delay <= LONGEST_RETRY_DELAY).then_some(delay)
+    (delay <= RETRY.longest).then_some(delay)
 }
 
 /// The name of this controller in `managedFields`.

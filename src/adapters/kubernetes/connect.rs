@@ -9,8 +9,8 @@ use http::Uri;
 use kube::client::ClientBuilder;
 use kube::config::{AuthInfo, InClusterError, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
-use oci_registry::ProxyRules;
-use oci_registry::pem::{self, InvalidPem};
+use net_settings::pem::{self, InvalidPem};
+use net_settings::proxy::ProxyRules;
 use thiserror::Error;
 use url::Url;
 

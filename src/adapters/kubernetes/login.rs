@@ -77,7 +77,7 @@ impl Source {
     fn read(&self, now: Timestamp) -> Result<Credentials, AuthError> {
         match self {
             Self::File(path) => {
-                let token = std::fs::read(path).map(|bytes| oci_registry::pem::text(&bytes));
+                let token = std::fs::read(path).map(|bytes| net_settings::pem::text(&bytes));
                 Ok(Credentials {
                     token: Some(token.map_err(|error| AuthError::ReadTokenFile(error, path.into()))?),
                     expiration_timestamp: now.checked_add(FILE_LIFETIME).ok(),

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 use kube::client::Body;
 use kube::config::AuthProviderConfig;
 use kube::{Client, Config};
-use oci_registry::pem::InvalidPem;
+use net_settings::pem::InvalidPem;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;

@@ -12,7 +12,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use kube::Client;
 use kube::runtime::watcher;
-use oci_registry::pem;
+use net_settings::pem;
 use serde_json::{Value, json};
 use solar_api::ReportedChart;
 use solar_cluster::login::PrivateKey;

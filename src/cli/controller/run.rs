@@ -13,7 +13,7 @@ use crate::actors::shared::app::Ports;
 use crate::adapters::kubernetes::{Api, Cluster, Elector, LeaseName, forget_renewal};
 use crate::adapters::leader_only::Writes;
 use crate::adapters::leadership::Leadership;
-use crate::adapters::{log_targets, rng};
+use crate::adapters::rng;
 use crate::cli::controller::election::ElectionArgs;
 use crate::cli::controller::flags::ControllerArgs;
 use crate::http::endpoints::{Endpoints, Serving};
@@ -58,7 +58,7 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
     let cluster = tokio::select! {
         biased;
         signal = signals.next() => {
-            tracing::info!(target: log_targets::RUN_COMMAND, ?signal, "received a signal during startup: exiting");
+            tracing::info!(?signal, "received a signal during startup: exiting");
             return Ok(());
         }
         found = Cluster::find(args.kubeconfig.as_deref(), args.context.as_deref()) => found?,
@@ -102,7 +102,7 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
     };
     election.end(is_clean).await;
     if ended.is_ok() {
-        tracing::info!(target: log_targets::RUN_COMMAND, "shutdown is complete");
+        tracing::info!("shutdown is complete");
     }
     ended
 }
@@ -128,7 +128,7 @@ async fn attend(
         reason = running.failed() => reason,
         reason = serving.failed() => reason,
         signal = signals.next() => {
-            tracing::info!(target: log_targets::RUN_COMMAND, ?signal, "shutting down: running work may finish");
+            tracing::info!(?signal, "shutting down: running work may finish");
             return Ok(());
         }
     };
@@ -141,7 +141,7 @@ fn announce(args: &RunArgs, cluster: &Cluster, endpoints: &Endpoints) {
     let list = |names: Vec<String>| if names.is_empty() { "all".to_owned() } else { names.join(",") };
     let [health, metrics, webhooks, debug_pages] = endpoints.addresses();
     tracing::info!(
-        target: log_targets::RUN_COMMAND, version = env!("CARGO_PKG_VERSION"),
+        version = env!("CARGO_PKG_VERSION"),
         cluster = %cluster.url(),
         from = cluster.from,
         namespaces = list(args.watch_namespace.clone()),
@@ -154,7 +154,7 @@ fn announce(args: &RunArgs, cluster: &Cluster, endpoints: &Endpoints) {
     );
     if !election.leader_elect {
         tracing::warn!(
-            target: log_targets::RUN_COMMAND, "without --leader-elect this must be the only controller of these kinds in these namespaces"
+            "without --leader-elect this must be the only controller of these kinds in these namespaces"
         );
     }
 }

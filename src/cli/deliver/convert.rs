@@ -237,7 +237,7 @@ fn write(output: &Path, files: &[File]) -> Result<(), String> {
         match file.write(existing.as_deref()) {
             Write::Needed => needed.push((path, &file.content)),
             Write::Needless => {}
-            _ => {
+            Write::Refused => {
                 return Err(format!(
                     "{} was edited, or is not from `convert`, so nothing is written: move it away, or choose another --output",
                     path.display()

@@ -7,8 +7,8 @@ use std::time::Duration;
 use solar_cluster::Connection;
 use solar_pipeline::git::Checkout;
 use solar_pipeline::record::{DEFAULT_SET, Set};
-use solar_pipeline::version::ChartVersion;
 use solar_pipeline::wait::{self, Format, Report, Which};
+use solar_rollout::version::ChartVersion;
 use solar_terminal::{Terminal, duration, warn};
 use tokio::time::Instant;
 

@@ -283,7 +283,7 @@ fn refusal(refusal: &Refusal) -> String {
                 identities.join(" ")
             )
         }
-        _ => "Flux would uninstall workloads that run under other names".to_owned(),
+        Refusal::OtherNames(_) => "Flux would uninstall workloads that run under other names".to_owned(),
     }
 }
 

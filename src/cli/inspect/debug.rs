@@ -202,7 +202,7 @@ fn is_refused(error: &(dyn Error + 'static)) -> bool {
 
 fn read(file: &Path) -> Result<String, String> {
     let bytes = std::fs::read(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
-    Ok(oci_registry::pem::text(&bytes))
+    Ok(net_settings::pem::text(&bytes))
 }
 
 /// Parses `HOST:PORT`, or the URL of a debug page.

@@ -220,7 +220,6 @@ fn describe(event: &Event<'_>, started: Instant) -> String {
             }
             text
         }
-        _ => String::new(),
     }
 }
 

@@ -57,7 +57,7 @@ fn fleet_with(severities: &[Severity]) -> Fleet {
             }
             Severity::Waiting => hold("TooManyUninstalls"),
             // Nothing binds its Release.
-            _ => {}
+            Severity::Warning => {}
         }
     }
     let status = json!({ "observedGeneration": 1, "conditions": conditions, "held": held });

@@ -114,14 +114,20 @@ pub fn mark_against_pruning(object: &Value) -> Option<&str> {
 }
 
 /// Turns protection from pruning into Helm's own, and returns what is lost, as predicates.
-pub(crate) fn translate(object: &mut Value) -> BTreeSet<String> {
+///
+/// kustomize-controller applies an object that `is_encrypted`, so Flux's own marks keep their effect there.
+pub(crate) fn translate(object: &mut Value, is_encrypted: bool) -> BTreeSet<String> {
     let entries = |field: &str| object["metadata"][field].as_object().into_iter().flatten();
     let marks = entries("annotations").chain(entries("labels").filter(|(key, _)| key.starts_with(FLUX)));
-    let found: Vec<_> =
-        marks.flat_map(|(key, value)| effects(key, value.as_str().unwrap_or_default())).collect();
+    let of_mark = |(key, value): (&String, &Value)| {
+        let is_followed = is_encrypted && key.starts_with(FLUX);
+        effects(key, value.as_str().unwrap_or_default()).into_iter().map(move |it| (it, is_followed))
+    };
+    let found: Vec<_> = marks.flat_map(of_mark).collect();
     let mut lost = BTreeSet::new();
-    for effect in found {
+    for (effect, is_followed) in found {
         match effect {
+            Effect::Lost(_) if is_followed => {}
             Effect::Lost(what) => drop(lost.insert(what)),
             // Helm never deletes them, and the annotation would only change the version.
             Effect::Keep if object["kind"] == "CustomResourceDefinition" => {}
@@ -219,7 +225,7 @@ mod tests {
             ("fleet.cattle.io/", "commit", "a", false, ""),
         ] {
             let mut object = json!({ "metadata": { "annotations": { format!("{prefix}{name}"): value } } });
-            let said = String::from_iter(translate(&mut object));
+            let said = String::from_iter(translate(&mut object, false));
             assert_eq!(object["metadata"]["annotations"][POLICY] == "keep", is_kept, "{name}: {value}");
             assert!(
                 said.contains(warning) && said.is_empty() == warning.is_empty(),
@@ -235,7 +241,7 @@ mod tests {
         {
             let mut object =
                 json!({ "kind": kind, "metadata": { "labels": { format!("{FLUX}prune"): "disabled" } } });
-            translate(&mut object);
+            translate(&mut object, false);
             assert_eq!(object["metadata"]["annotations"], expected);
         }
     }

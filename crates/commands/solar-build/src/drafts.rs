@@ -13,9 +13,9 @@ use crate::defaults::Finder;
 use crate::git::WorkTree;
 use crate::mirror::Mirror;
 use crate::programs::Programs;
-use crate::release::{Origin, Request};
+use crate::release::{Error, Origin, Request};
 use crate::root::Root;
-use crate::{Access, Object, Options, kustomize, parallel};
+use crate::{Access, Object, Options, Unbuilt, kustomize, parallel};
 
 /// What to build. All paths are absolute, and have no `..`.
 pub struct Drafts<'a> {
@@ -29,15 +29,6 @@ pub struct Drafts<'a> {
     pub releases: &'a [(PathBuf, Value)],
     /// Folders to run kustomize on, each with the kustomization that takes the place of its own.
     pub kustomizations: &'a [(PathBuf, Value)],
-}
-
-/// Why a Release was not built. Each variant has a sentence.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Unbuilt {
-    /// No machine could build it.
-    Faulty(String),
-    /// This machine lacks a program, or cannot reach a dependency or a base.
-    OutOfReach(String),
 }
 
 /// The results, in the order of the [`Drafts`].
@@ -96,7 +87,7 @@ pub fn build(drafts: &Drafts<'_>, options: &Options<'_>, access: Access<'_>) -> 
     });
     let finish = |request: Request| {
         let built = request.finish(context, &packages, None);
-        built.map_err(|errors| unbuilt(errors.iter().map(|it| mirror.translate(it))))
+        built.map_err(|errors| most_telling(errors).map(|why| mirror.translate(&why)))
     };
     Ok(Results { releases: requests.into_iter().map(finish).collect(), kustomized })
 }
@@ -109,48 +100,12 @@ fn kustomize_with(context: &Context<'_>, folder: &Path, kustomization: &Value) -
     let own = Context::new(root.with_stand_in(mirror.top()), context.programs, context.access);
     let place = mirror.place(folder)?;
     let fault = kustomize::Inputs::of(&own, &place).into_first_error();
-    fault.map_or_else(|| kustomize::printed(&own, &place), Err).map_err(|why| mirror.translate(&why))
+    let printed = || kustomize::printed(&own, &place).map_err(|why| why.to_string());
+    fault.map_or_else(printed, Err).map_err(|why| mirror.translate(&why))
 }
 
-/// Returns the most telling of the `errors` of one Release, without the name of that Release.
-fn unbuilt(errors: impl Iterator<Item = String>) -> Unbuilt {
-    let cause = |why: String| why.split_once("spec.chart.url: ").map_or(&*why, |it| it.1).to_owned();
-    let (distant, faults): (Vec<_>, Vec<_>) = errors.map(cause).partition(|it| is_out_of_reach(it));
-    match faults.into_iter().next() {
-        Some(why) => Unbuilt::Faulty(why),
-        None => Unbuilt::OutOfReach(distant.into_iter().next().unwrap_or_default()),
-    }
-}
-
-fn is_out_of_reach(why: &str) -> bool {
-    let Some((before, said)) = why.split_once("` has failed: ") else {
-        let signs = ["on the PATH", "has not finished within", "cannot be run", "was interrupted"];
-        return signs.iter().any(|it| why.contains(it));
-    };
-    let mut quoted = said.split('\'').filter(|it| !it.contains(' '));
-    before.contains(": the dependency ") || !before.ends_with("`helm") && quoted.any(kustomize::is_remote)
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn only_a_missing_program_or_a_failed_download_is_out_of_reach() {
-        for (why, expected) in [
-            ("a: neither `kustomize` nor `kubectl` is on the PATH: install one of them", true),
-            ("a: `helm` has not finished within 120s, and was stopped (--timeout)", true),
-            ("a/Chart.yaml: the dependency b: `helm` has failed: connection refused", true),
-            (
-                "a: `kustomize` has failed: accumulating resources from 'https://git.example/b': no route",
-                true,
-            ),
-            ("a: `kustomize` has failed: accumulating resources from '../b': no matches for Id", false),
-            ("a: `helm` has failed: validation: chart.metadata.name is required", false),
-            (
-                "a/Chart.yaml: the dependency b: its folder gives b-1.0.0.tgz, and not the version 2.0.0",
-                false,
-            ),
-        ] {
-            assert_eq!(super::is_out_of_reach(why), expected, "{why}");
-        }
-    }
+/// Returns the first fault among the `errors` of one Release, or else the first other cause.
+fn most_telling(errors: Vec<Error>) -> Unbuilt {
+    let causes = errors.into_iter().map(|it| it.cause);
+    causes.min_by_key(|it| matches!(it, Unbuilt::OutOfReach(_))).unwrap_or(Unbuilt::Faulty(String::new()))
 }

@@ -40,7 +40,7 @@ pub(crate) fn find(context: &Context<'_>, files: &[Candidate<'_>]) -> Vec<Fleet>
 /// Fails unless the kustomization in `folder`, which no Release names, is known to list nothing for the management cluster.
 pub(crate) fn check_unused(context: &Context<'_>, folder: &Path) -> Result<(), String> {
     let objects = Inputs::of(context, folder).check(context).map_err(|errors| errors.join("; "));
-    match objects.and_then(|()| kustomize::run(context, folder)) {
+    match objects.and_then(|()| kustomize::run(context, folder).map_err(|why| why.to_string())) {
         Ok(objects) if objects.iter().any(crate::check::is_own_kind) => Err(
             "it gets objects for the management cluster from elsewhere: pass what kustomize prints with `-f -`".to_owned(),
         ),

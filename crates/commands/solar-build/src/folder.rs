@@ -11,6 +11,7 @@ use crate::context::Context;
 use crate::parallel::lock;
 use crate::reads::Search;
 use crate::root::is_hidden;
+use crate::unbuilt::{Unbuilt, faults};
 use crate::variables::{Syntax, Variables};
 use crate::{Package, annotations, helm, ignore, kustomize, objects, parallel, patches, sops};
 
@@ -64,10 +65,10 @@ pub(crate) struct Objects {
 
 impl Recipe {
     /// Returns the chart, or all errors.
-    pub fn build(&self, context: &Context<'_>) -> Result<Package, Vec<String>> {
+    pub fn build(&self, context: &Context<'_>) -> Result<Package, Vec<Unbuilt>> {
         let Self { folder, ignored, objects } = self;
         let shown = context.root.show(folder);
-        let in_folder = |why: String| vec![format!("{shown}: {why}")];
+        let in_folder = |why: String| vec![Unbuilt::Faulty(why).at(&shown)];
         let variants = objects.iter().flat_map(|it| &it.variants).flat_map(BTreeMap::values);
         variants.chain([folder]).for_each(|it| warn_of_overrides(context, it));
         let files = match objects {
@@ -122,8 +123,8 @@ fn pack(files: Files) -> Result<Package, String> {
 
 fn each_variant(
     variants: &BTreeMap<String, PathBuf>,
-    read: impl Fn(&Path) -> Result<Resources, Vec<String>> + Sync,
-) -> Result<BTreeMap<String, Resources>, Vec<String>> {
+    read: impl Fn(&Path) -> Result<Resources, Vec<Unbuilt>> + Sync,
+) -> Result<BTreeMap<String, Resources>, Vec<Unbuilt>> {
     let results = parallel::map(&variants.values().collect::<Vec<_>>(), |folder| read(folder));
     let (mut all, mut errors) = (BTreeMap::new(), BTreeSet::new());
     for (name, result) in variants.keys().zip(results) {
@@ -140,13 +141,13 @@ fn resources(
     folder: &Path,
     ignored: &ignore::Lists,
     Objects { namespace, variables, patches, has_key, judges_external_secrets, .. }: &Objects,
-) -> Result<Resources, Vec<String>> {
+) -> Result<Resources, Vec<Unbuilt>> {
     let shown = context.root.show(folder);
     let ((mut found, encrypted), mut errors) = match Kind::of(folder) {
-        Kind::Chart => return Err(vec![format!("{shown} is a chart, which cannot be a variant")]),
+        Kind::Chart => return Err(vec![format!("{shown} is a chart, which cannot be a variant").into()]),
         Kind::Kustomization => (kustomize::build(context, folder, *has_key)?, Vec::new()),
         Kind::Manifests => {
-            let (found, errors) = objects::in_folder(context, folder, ignored)?;
+            let (found, errors) = objects::in_folder(context, folder, ignored).map_err(faults)?;
             let encrypted = found.iter().filter(|(_, it)| it["sops"].is_object()).cloned().collect();
             ((found, encrypted), errors)
         }
@@ -166,18 +167,18 @@ fn resources(
         faults.extend(objects::duplicates(all, namespace));
         (are_encrypted, faults)
     };
-    let (mut are_encrypted, faults) = examine(&found);
-    errors.extend(faults);
+    let (mut are_encrypted, in_objects) = examine(&found);
+    errors.extend(in_objects);
     if let Some(list) = patches.as_ref().filter(|_| errors.is_empty() && !found.is_empty()) {
         found = patches::apply(context, folder, &found, list)
-            .map_err(|why| vec![format!("{shown}: spec.helm.patches cannot be applied: {why}")])?;
+            .map_err(|why| vec![why.at(&format!("{shown}: spec.helm.patches cannot be applied"))])?;
         (are_encrypted, errors) = examine(&found);
     }
     if found.is_empty() && errors.is_empty() {
         errors.push(format!("{shown} has no objects, so its chart would remove all that clusters run of it"));
     }
     if !errors.is_empty() {
-        return Err(errors);
+        return Err(faults(errors));
     }
     let mut resources = Resources::new();
     for ((file, mut object), is_encrypted) in found.into_iter().zip(are_encrypted) {
@@ -185,12 +186,9 @@ fn resources(
         if !is_encrypted {
             sops::remove_metadata(&mut object);
         }
-        let mut doubts = annotations::translate(&mut object);
+        let mut doubts = annotations::translate(&mut object, is_encrypted);
         doubts.extend(variables.doubt(&object));
-        if is_encrypted {
-            // kustomize-controller applies it, and so follows these.
-            doubts.retain(|it| !it.starts_with("has kustomize.toolkit.fluxcd.io/"));
-        } else if objects::is_filled_secret(&object) {
+        if !is_encrypted && objects::is_filled_secret(&object) {
             doubts.insert(objects::READABLE_SECRET.to_owned());
         }
         if !judges_external_secrets && objects::is_external_secret(&object) {

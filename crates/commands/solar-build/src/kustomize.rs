@@ -13,6 +13,7 @@ use tokio::process::Command;
 use crate::context::Context;
 use crate::objects::Found;
 use crate::programs::Failure;
+use crate::unbuilt::{Unbuilt, faults};
 use crate::{check, sops};
 
 /// The names that a kustomization can have.
@@ -53,30 +54,30 @@ pub(crate) fn build(
     context: &Context<'_>,
     folder: &Path,
     has_key: bool,
-) -> Result<(Found, Found), Vec<String>> {
+) -> Result<(Found, Found), Vec<Unbuilt>> {
     let mut inputs = Inputs::of(context, folder);
     let mut written = Found::new();
     for Encrypted { place, file, documents } in std::mem::take(&mut inputs.encrypted) {
-        let mut faults = documents.iter().filter_map(|it| sops::examine(it, has_key).err());
-        let fault = faults.next().or_else(|| (!has_key).then(|| sops::NO_KEY.to_owned()));
+        let mut found = documents.iter().filter_map(|it| sops::examine(it, has_key).err());
+        let fault = found.next().or_else(|| (!has_key).then(|| sops::NO_KEY.to_owned()));
         inputs.errors.extend(fault.map(|why| format!("{place}: {file}: {why}")));
         written.extend(documents.into_iter().map(|it| (file.clone(), it)));
     }
     inputs.paths.iter().for_each(|path| context.note_use(path));
-    inputs.check(context)?;
+    inputs.check(context).map_err(faults)?;
     let shown = context.root.show(folder);
-    let objects = run(context, folder).map_err(|why| vec![format!("{shown}: {why}")])?;
+    let objects = run(context, folder).map_err(|why| vec![why.at(&shown)])?;
     Ok((objects.into_iter().map(|object| (shown.clone(), object)).collect(), written))
 }
 
 /// Runs kustomize on `folder`, whose [`Inputs`] must have been checked.
-pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, String> {
+pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, Unbuilt> {
     solar_input::objects(&printed(context, folder)?)
-        .map_err(|why| format!("in the output of kustomize, {why}"))
+        .map_err(|why| format!("in the output of kustomize, {why}").into())
 }
 
 /// Like [`run`], for the text that kustomize prints.
-pub(crate) fn printed(context: &Context<'_>, folder: &Path) -> Result<String, String> {
+pub(crate) fn printed(context: &Context<'_>, folder: &Path) -> Result<String, Unbuilt> {
     let run = |program: &str, verb: &str| {
         let mut command = Command::new(program);
         context.programs.run(command.args([verb, "--load-restrictor", "LoadRestrictionsNone"]).arg(folder))
@@ -85,10 +86,18 @@ pub(crate) fn printed(context: &Context<'_>, folder: &Path) -> Result<String, St
         Err(Failure::Missing) => run("kubectl", "kustomize"),
         printed => printed,
     };
-    let printed = printed.map_err(|why| {
-        without_quotes(&why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"))
-    })?;
+    let printed = printed.map_err(|failure| cause(failure).map(|why| without_quotes(&why)))?;
     Ok(String::from_utf8_lossy(&printed).into_owned())
+}
+
+/// Tells a failed download from a fault of the files. kustomize quotes the base that it cannot load.
+fn cause(failure: Failure) -> Unbuilt {
+    match failure {
+        Failure::Failed(why) if why.split('\'').any(|it| !it.contains(' ') && is_remote(it)) => {
+            Unbuilt::OutOfReach(why)
+        }
+        other => other.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"),
+    }
 }
 
 /// An encrypted file in a place from which a chart can deliver it.
@@ -197,7 +206,7 @@ fn paths(kustomization: &Value) -> Vec<(&'static str, Role, &str)> {
     paths
 }
 
-pub(crate) fn is_remote(path: &str) -> bool {
+fn is_remote(path: &str) -> bool {
     let is_scp = path.split_once(':').is_some_and(|(host, _)| host.contains('@') && !host.contains('/'));
     path.contains("://") || is_scp || path.starts_with("github.com/") || path.starts_with("github.com:")
 }
@@ -323,6 +332,21 @@ impl Walk<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_missing_program_a_timeout_or_a_failed_download_is_out_of_reach() {
+        let failed = |said: &str| Failure::Failed(format!("`kustomize` has failed: {said}"));
+        for (failure, expected) in [
+            (Failure::Missing, true),
+            (Failure::Unfinished("`kustomize` was interrupted".to_owned()), true),
+            (failed("accumulating resources from 'https://git.example/b': no route"), true),
+            (failed("accumulating resources from '../b': no matches for Id"), false),
+            (failed("the plugin is not on the PATH"), false),
+        ] {
+            let found = cause(failure);
+            assert_eq!(matches!(found, Unbuilt::OutOfReach(_)), expected, "{found}");
+        }
+    }
 
     #[test]
     fn every_field_that_names_a_file_is_found() {

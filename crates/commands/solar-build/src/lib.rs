@@ -31,6 +31,7 @@ mod selection;
 mod sops;
 mod sources;
 mod spec;
+mod unbuilt;
 mod values;
 mod variables;
 
@@ -62,6 +63,7 @@ pub use self::release::names_folder;
 use self::release::{Origin, Request};
 use self::root::Root;
 pub use self::sources::{Sources, is_manifest, overlooked};
+pub use self::unbuilt::Unbuilt;
 
 /// The prefix of the charts' addresses until [`Object::set_prefix`] replaces it.
 pub const NO_PREFIX: &str = "oci://registry.invalid";
@@ -238,7 +240,7 @@ fn build_all(
     for request in wanted.into_iter().chain(listed) {
         match request.finish(context, &packages, checkout) {
             Ok(object) => objects.push(object),
-            Err(found) => errors.extend(found),
+            Err(found) => errors.extend(found.iter().map(ToString::to_string)),
         }
     }
     errors.extend(objects::duplicates(objects.iter().map(|it| (it.file.as_str(), &it.value)), ""));

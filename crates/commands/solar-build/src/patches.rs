@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::objects::{Found, title};
-use crate::{helm, kustomize};
+use crate::{Unbuilt, helm, kustomize};
 
 /// Returns the objects that were `found` in `folder` after `patches`, which is a list in JSON.
 pub(crate) fn apply(
@@ -15,7 +15,7 @@ pub(crate) fn apply(
     folder: &Path,
     found: &Found,
     patches: &str,
-) -> Result<Found, String> {
+) -> Result<Found, Unbuilt> {
     let work = helm::temporary()?;
     let resource = if kustomize::file_in(folder).is_some() {
         // As an overlay, a patch finds a generated object by its name without the hash. kustomize refuses an absolute path.

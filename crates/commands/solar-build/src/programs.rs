@@ -10,6 +10,8 @@ use tokio::runtime::Runtime;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+use crate::Unbuilt;
+
 /// The most bytes that a program may print.
 const MAX_OUTPUT: u64 = 64 << 20;
 /// The most characters of a program's message that are shown.
@@ -20,16 +22,19 @@ const MAX_MESSAGE: usize = 800;
 pub(crate) enum Failure {
     /// It is not on the `PATH`.
     Missing,
-    /// Any other cause, as a sentence that names the program.
-    Other(String),
+    /// It could not start or finish here. The sentence names the program.
+    Unfinished(String),
+    /// It has failed at its work. The sentence names the program.
+    Failed(String),
 }
 
 impl Failure {
-    /// Returns the sentence, which is `missing` for a missing program.
-    pub fn describe(self, missing: &str) -> String {
+    /// Returns the cause. `missing` is the sentence for a missing program.
+    pub fn describe(self, missing: &str) -> Unbuilt {
         match self {
-            Self::Missing => missing.to_owned(),
-            Self::Other(why) => why,
+            Self::Missing => Unbuilt::OutOfReach(missing.to_owned()),
+            Self::Unfinished(why) => Unbuilt::OutOfReach(why),
+            Self::Failed(why) => Unbuilt::Faulty(why),
         }
     }
 }
@@ -63,7 +68,7 @@ impl Programs {
 
     /// Returns the result of a `call` of git, or a sentence about its failure.
     pub fn ask<T>(&self, call: impl Future<Output = Result<T, Cause>>) -> Result<T, String> {
-        self.wait("git", call).map_err(|why| why.describe("`git` is not on the PATH"))
+        self.wait("git", call).map_err(|why| why.describe("`git` is not on the PATH").to_string())
     }
 
     fn limits(&self) -> Limits {
@@ -81,22 +86,24 @@ impl Programs {
     }
 
     fn failure(&self, name: &str, cause: Cause) -> Failure {
-        let why = match cause {
-            Cause::Missing => return Failure::Missing,
-            Cause::Start(error) => format!("cannot be run: {error}"),
-            Cause::Read(error) => format!("cannot be read: {error}"),
-            Cause::Wait(error) => format!("cannot be awaited: {error}"),
-            Cause::TooMuchOutput => format!("prints more than {} MiB", MAX_OUTPUT >> 20),
+        let unfinished = |why: String| Failure::Unfinished(format!("`{name}` {why}"));
+        match cause {
+            Cause::Missing => Failure::Missing,
+            Cause::Start(error) => unfinished(format!("cannot be run: {error}")),
+            Cause::Read(error) => unfinished(format!("cannot be read: {error}")),
+            Cause::Wait(error) => unfinished(format!("cannot be awaited: {error}")),
             Cause::TimedOut => {
-                format!("has not finished within {:?}, and was stopped (--timeout)", self.timeout)
+                unfinished(format!("has not finished within {:?}, and was stopped (--timeout)", self.timeout))
             }
-            Cause::Interrupted => "was interrupted".to_owned(),
+            Cause::Interrupted => unfinished("was interrupted".to_owned()),
+            Cause::TooMuchOutput => {
+                Failure::Failed(format!("`{name}` prints more than {} MiB", MAX_OUTPUT >> 20))
+            }
             Cause::Exited { status, errors } => {
-                let said = message(&String::from_utf8_lossy(&errors));
-                format!("has failed: {}", said.unwrap_or_else(|| status.to_string()))
+                let said = message(&String::from_utf8_lossy(&errors)).unwrap_or_else(|| status.to_string());
+                Failure::Failed(format!("`{name}` has failed: {said}"))
             }
-        };
-        Failure::Other(format!("`{name}` {why}"))
+        }
     }
 }
 
@@ -140,7 +147,7 @@ mod system {
             ),
             ("yes", "`sh` prints more than 64 MiB"),
         ] {
-            assert_eq!(programs.run(&mut shell(script)), Err(Failure::Other(expected.to_owned())));
+            assert_eq!(programs.run(&mut shell(script)), Err(Failure::Failed(expected.to_owned())));
         }
     }
 
@@ -148,9 +155,12 @@ mod system {
     fn a_program_that_hangs_is_stopped_and_none_starts_after_an_interruption() {
         let cancel = CancellationToken::new();
         let programs = Programs::new(Duration::from_millis(50), cancel.clone()).unwrap();
-        let said = programs.run(&mut shell("tail -f /dev/null & wait")).unwrap_err().describe("");
-        assert_eq!(said, "`sh` has not finished within 50ms, and was stopped (--timeout)");
+        let unfinished = |why: &str| Err(Failure::Unfinished(why.to_owned()));
+        assert_eq!(
+            programs.run(&mut shell("tail -f /dev/null & wait")),
+            unfinished("`sh` has not finished within 50ms, and was stopped (--timeout)")
+        );
         cancel.cancel();
-        assert_eq!(programs.run(&mut shell("true")).unwrap_err().describe(""), "`sh` was interrupted");
+        assert_eq!(programs.run(&mut shell("true")), unfinished("`sh` was interrupted"));
     }
 }

@@ -10,6 +10,7 @@ use solar_api::{JsonObject, ReleaseSpec};
 use solar_core::charts::settings;
 use solar_core::charts::values::PerCluster;
 
+use crate::Unbuilt;
 use crate::built::{Chart, DEFAULT_NAMESPACE, Object};
 use crate::check::is_release;
 use crate::context::Context;
@@ -64,6 +65,19 @@ pub(crate) struct Origin {
     pub real: PathBuf,
     /// The folder to which its paths are relative.
     pub folder: PathBuf,
+}
+
+/// An error of one object.
+pub(crate) struct Error {
+    /// The start of its message, which names the object and the field. It is empty if the cause names them.
+    place: String,
+    pub cause: Unbuilt,
+}
+
+impl std::fmt::Display for Error {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{}{}", self.place, self.cause)
+    }
 }
 
 /// An object of the input, on its way to the output.
@@ -253,23 +267,24 @@ impl Request {
     pub fn finish(
         mut self,
         context: &Context<'_>,
-        packages: &BTreeMap<Recipe, Result<Arc<Package>, Vec<String>>>,
+        packages: &BTreeMap<Recipe, Result<Arc<Package>, Vec<Unbuilt>>>,
         checkout: Option<&WorkTree>,
-    ) -> Result<Object, Vec<String>> {
-        let mut chart = None;
+    ) -> Result<Object, Vec<Error>> {
+        let (mut chart, title) = (None, self.title());
+        let in_object = |why: String| Error { place: format!("{title}: "), cause: why.into() };
+        let in_chart = |cause| Error { place: format!("{title}: spec.chart.url: "), cause };
+        let mut errors: Vec<_> = self.errors.drain(..).map(in_object).collect();
         match self.recipe.as_ref().and_then(|recipe| packages.get(recipe)) {
             Some(Ok(package)) => chart = Some(self.name_chart(package)),
-            Some(Err(errors)) => {
-                self.errors.extend(errors.iter().map(|why| format!("spec.chart.url: {why}")));
-            }
+            Some(Err(causes)) => errors.extend(causes.iter().cloned().map(in_chart)),
             None => {}
         }
         let has_secrets = chart.as_ref().is_some_and(|it| it.package.has_encrypted_secrets);
-        let title = self.title();
-        let mut errors: Vec<_> = self.errors.iter().map(|why| format!("{title}: {why}")).collect();
-        errors.extend(self.check(has_secrets).err());
+        errors.extend(
+            self.check(has_secrets).err().map(|why| Error { place: String::new(), cause: why.into() }),
+        );
         if self.is_built && errors.is_empty() {
-            errors.extend(self.annotate(context, checkout).err().map(|why| format!("{title}: {why}")));
+            errors.extend(self.annotate(context, checkout).err().map(in_object));
         }
         if !errors.is_empty() {
             return Err(errors);

@@ -8,7 +8,6 @@ use crate::json::is_set;
 
 /// What a field means for the Release.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Decision {
     /// The translation reads it. It may still set the application aside for some values.
     Converted,

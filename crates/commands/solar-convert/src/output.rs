@@ -28,7 +28,6 @@ pub struct File {
 
 /// What to do about a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Write {
     /// It is missing, or is an earlier result without edits.
     Needed,

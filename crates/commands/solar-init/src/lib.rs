@@ -2,8 +2,6 @@
 //!
 //! [`Setup::check`] reads and checks everything, and [`Setup::carry_out`] then creates the missing parts. No step replaces a key, a
 //! Secret or a file of the checkout, so a repeated run finishes an interrupted one.
-//!
-//! This crate is an internal part of the program, and may change in any release.
 
 mod accounts;
 mod checkout;
@@ -33,7 +31,6 @@ pub use self::setup::Setup;
 
 /// A CI system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-#[non_exhaustive]
 pub enum Ci {
     /// GitHub Actions
     Github,

@@ -12,7 +12,7 @@ use solar_api::{CheckRecord, CheckReference, CheckResult, ReleaseStatus, Rollout
 use solar_core::naming::object::ObjectName;
 use solar_explain::phase::Phase;
 use solar_fleet::{Authors, Source};
-use solar_rollout::check;
+use solar_rollout::check::results;
 
 use super::action::{self, ActionResponse};
 use super::filter::Filter;
@@ -64,7 +64,7 @@ fn button(
     let pairs =
         [("revision", revision), ("stage", stage), ("in", namespace), ("check", name), ("scope", scope)];
     let attempt =
-        Some(check::attempt(status, check)).filter(|it| *it > 1).map(|it| ("attempt", it.to_string()));
+        Some(results::attempt(status, check)).filter(|it| *it > 1).map(|it| ("attempt", it.to_string()));
     let query =
         form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).extend_pairs(attempt).finish();
     let verb = if result == CheckResult::Passed { "pass" } else { "fail" };
@@ -110,7 +110,7 @@ fn result(status: &ReleaseStatus, record: &CheckRecord, authors: Authors, now: T
     let phase = if record.result == CheckResult::Passed { Phase::Ready } else { Phase::Failed };
     let link = record.link.as_ref().filter(|it| it.starts_with("https://") || it.starts_with("http://"));
     html! {
-        td { (badge(phase, &format!("{:?}", record.result))) @if check::is_outdated(status, record) { small { "in an earlier attempt" } } }
+        td { (badge(phase, &format!("{:?}", record.result))) @if results::is_outdated(status, record) { small { "in an earlier attempt" } } }
         td {
             @if !authors.is_verified(record) { "claimed, not verified: " } "by " b { (text(&record.author)) }
             @if let Some(time) = &record.time { " " (parts::time(time.0, now)) }
@@ -134,8 +134,9 @@ pub(super) async fn handle(
         .map(|key| filter.get(key).unwrap_or_default().to_owned());
     let check = CheckReference { revision, stage, namespace, name: check, scope };
     let status = status(&reader.source, name);
-    let attempt = check::attempt(&status, &check);
-    if !check::known(&status).contains(&check) || filter.get("attempt").unwrap_or("1") != attempt.to_string()
+    let attempt = results::attempt(&status, &check);
+    if !results::known(&status).contains(&check)
+        || filter.get("attempt").unwrap_or("1") != attempt.to_string()
     {
         return action::refused(
             name,
@@ -145,10 +146,14 @@ pub(super) async fn handle(
         );
     }
     if head.method == Method::POST {
-        let recorded =
-            check::record(&reader.client, &check.namespace, check::spec(name, &check, attempt, result), now)
-                .await;
-        return action::answered(name, recorded, |problem| check::refusal(&check, problem), now);
+        let recorded = results::record(
+            &reader.client,
+            &check.namespace,
+            results::spec(name, &check, attempt, result),
+            now,
+        )
+        .await;
+        return action::answered(name, recorded, |problem| results::refusal(&check, problem), now);
     }
     if !may_record(&reader.client, &check).await {
         return action::refused(name, StatusCode::FORBIDDEN, "You may not record this check.", now);
@@ -156,7 +161,7 @@ pub(super) async fn handle(
     let changes = contents.changes(&reader.source, name, None, Some(&check.revision), reader.grade).await;
     let checks = section(&reader.source, name, &BTreeSet::new(), now).await;
     let evidence = question::evidence(&reader.source.snapshot(), name, &check.revision, &check.stage, now);
-    let (label, effect) = (label(&check, result), check::effect(&check, result));
+    let (label, effect) = (label(&check, result), results::effect(&check, result));
     let asked =
         action::question(name, &check.revision, &label, &effect, &filter.link("check", &check.name), now);
     let body = html! { (asked) (evidence) (checks) (changes) };

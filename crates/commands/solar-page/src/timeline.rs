@@ -62,7 +62,7 @@ fn progress(state: &RolloutStatus, name: &str, phase: StagePhase) -> (Phase, &'s
         StagePhase::Started | StagePhase::Passed if has_failures => (Phase::Failed, "Has failures"),
         StagePhase::Passed => (Phase::Ready, "Passed"),
         StagePhase::Started => (Phase::Updating, "Running"),
-        _ => (Phase::Idle, "Not started"),
+        StagePhase::Waiting => (Phase::Idle, "Not started"),
     }
 }
 

@@ -3,22 +3,19 @@
 //! [`prepare`] reads and builds the manifests, and [`against_cluster`] compares them with the stored objects. They are separate, so
 //! that a command can apply the same objects that it has checked. [`against_files`] needs no cluster. None of them writes to a
 //! cluster or a registry.
-//!
-//! This crate is an internal part of the program, and may change in any release.
 
 mod apply;
 mod builder;
 mod changes;
+mod danger;
 mod defaults;
 mod displaced;
 mod folders;
 mod interim;
 mod manifests;
-mod moves;
 mod offline;
 mod own;
 mod print;
-mod pulls;
 pub mod render;
 mod report;
 mod request;
@@ -118,7 +115,7 @@ pub async fn against_cluster(
     report.warnings.extend(after.open_rollouts(&before, manifests));
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
-    report.dangers.extend(moves::danger(world.cache(), &before, &after));
+    report.dangers.extend(danger::moves::danger(world.cache(), &before, &after));
     report.dangers.extend(before.pulls.dangers(&after.pulls));
     interim::describe(&world, &before, &after, &mut report);
     rollouts::describe(world.cache(), &before, &after, &mut report);

@@ -113,6 +113,11 @@ impl Chart {
         })
     }
 
+    /// Returns whether the value `variant` is set, and picks none of the chart's variants.
+    pub(crate) fn lacks_variant(&self, value: &Value) -> bool {
+        !self.variants.is_empty() && !value.is_null() && self.variant(|| value.clone()).is_none()
+    }
+
     /// Returns the file with the objects that the value `variant` picks. Equal variants share a file.
     pub(crate) fn variant(&self, value: impl FnOnce() -> Value) -> Option<&str> {
         let value = (!self.variants.is_empty()).then(value)?;

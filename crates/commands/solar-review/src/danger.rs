@@ -1,4 +1,6 @@
-//! The changes that lose data, or that Kubernetes refuses.
+//! The changes of rendered objects that lose data, or that Kubernetes refuses.
+//!
+//! A danger that needs the fleet's own objects, such as a Registry, belongs in `solar_plan::danger`.
 
 use serde_json::Value;
 

@@ -16,6 +16,7 @@ mod generated;
 pub mod helm;
 mod job;
 mod listed;
+pub mod moving_in;
 mod neighbours;
 mod objects;
 pub mod patches;
@@ -27,7 +28,6 @@ mod sample;
 mod secrets;
 mod shared;
 mod summary;
-pub mod takeover;
 pub mod text;
 mod upgrade;
 

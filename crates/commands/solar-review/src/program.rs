@@ -28,13 +28,18 @@ pub(crate) enum Failure {
     Missing(String),
     /// It has refused its input, as it would on a cluster.
     Refused(String),
+    /// kustomize has refused `spec.helm.patches`.
+    Unpatched(String),
     /// It could not do its work here.
     Broken(String),
 }
 
 impl Failure {
     pub fn into_message(self) -> String {
-        let (Self::Missing(message) | Self::Refused(message) | Self::Broken(message)) = self;
+        let (Self::Missing(message)
+        | Self::Refused(message)
+        | Self::Unpatched(message)
+        | Self::Broken(message)) = self;
         message
     }
 }

@@ -116,14 +116,15 @@ const LACKS_VALUE: [&str; 8] = [
 ];
 
 /// Returns whether Helm may only have failed with this `message` because `valuesFrom` was not read.
-fn may_lack_values(message: &str, values_from: &[ValuesReference]) -> bool {
-    if message.starts_with(crate::patches::FAILED) || message.contains("parse error") {
+///
+/// `lacks_variant` says that the Target's own values name a variant that the chart does not have.
+fn may_lack_values(message: &str, values_from: &[ValuesReference], lacks_variant: bool) -> bool {
+    if message.contains("parse error") {
         return false;
     }
-    let names_variant = message.contains("NoSuchVariant") && !message.contains("no variant \"default\"");
     values_from.iter().any(|it| match &it.target_path {
         Some(path) => path.rsplit('.').next().is_some_and(|key| message.contains(key)),
-        None => !names_variant && LACKS_VALUE.iter().any(|words| message.contains(words)),
+        None => !lacks_variant && LACKS_VALUE.iter().any(|words| message.contains(words)),
     })
 }
 
@@ -196,10 +197,16 @@ impl Reviewer<'_> {
                 Ok(objects) => Ok(objects),
                 Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
                 Err(Failure::Broken(why)) => Err(Gap::Broken(why)),
-                Err(Failure::Refused(why)) if may_lack_values(&why, &side.setup.settings.values_from) => {
+                Err(Failure::Refused(why))
+                    if may_lack_values(
+                        &why,
+                        &side.setup.settings.values_from,
+                        chart.lacks_variant(&side.own_values()["variant"]),
+                    ) =>
+                {
                     Err(Gap::Unknown(format!("without the values of valuesFrom, {why}")))
                 }
-                Err(Failure::Refused(why)) => Err(Gap::Faulty(why)),
+                Err(Failure::Refused(why) | Failure::Unpatched(why)) => Err(Gap::Faulty(why)),
             },
         )
     }
@@ -363,16 +370,15 @@ mod tests {
             (&all, "at '/db': missing property 'port'", true),
             (&all, "at '/db/port': got string, want integer", false),
             (&all, "parse error: function not defined", false),
-            (&all, "spec.helm.patches cannot be applied: null", false),
-            (&all, r#"execution error: NoSuchVariant: no variant "kiel""#, false),
-            (&all, r#"execution error: NoSuchVariant: no variant "default""#, true),
             (&port, "at '/db/port': got string, want integer", true),
             (&port, "execution error: db.host is required", false),
         ] {
             let mut references = references.clone();
             references.as_array_mut().unwrap().iter_mut().for_each(|it| it["kind"] = "Secret".into());
             let references: Vec<_> = serde_json::from_value(references).unwrap();
-            assert_eq!(may_lack_values(message, &references), expected, "{references:?} {message}");
+            assert_eq!(may_lack_values(message, &references, false), expected, "{references:?} {message}");
         }
+        let all: Vec<_> = serde_json::from_value(json!([{ "kind": "Secret", "name": "all" }])).unwrap();
+        assert!(!may_lack_values("execution error: the variant is wrong", &all, true));
     }
 }

@@ -1,6 +1,4 @@
-//! Reads and steers the staged rollout of a Release, for `rollout` and `ui`.
-//!
-//! This crate is internal, so its items can change with any release.
+//! Reads, steers and [checks](check) the staged rollout of a Release, for `rollout`, `wait` and `ui`.
 
 pub mod check;
 pub mod commits;
@@ -12,6 +10,7 @@ mod relabelled;
 mod revisions;
 mod skip;
 mod undo;
+pub mod version;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Client;

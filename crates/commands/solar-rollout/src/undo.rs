@@ -143,7 +143,7 @@ fn revert_under_way<'a>(state: &'a RolloutStatus, last: Option<&Request>) -> Res
 }
 
 /// Returns how many Targets a rollout of `id` changes, not counting a return from the `withdrawn` revision. A Target may
-/// have no revision yet, as after a takeover.
+/// have no revision yet, as after a succession.
 fn to_change(state: &RolloutStatus, id: &str, withdrawn: Option<&str>) -> i32 {
     let with_revision: i32 = state.revisions.iter().map(|it| it.targets).sum();
     let all = with_revision.max(state.stages.iter().map(|it| it.total).sum());

@@ -6,7 +6,6 @@ use crate::chart::{BootstrapValues, Chart, Entry, middle_name};
 
 /// Why the guard has refused a bootstrap chart.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Refusal {
     /// The cluster runs this later version of the same Target, and is not pinned.
     LowerVersion(u64),

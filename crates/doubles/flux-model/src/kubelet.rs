@@ -9,7 +9,6 @@ const LONGEST_BACKOFF: i64 = 300;
 
 /// What the program in a container does.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Program {
     /// It is ready at once, and stays so.
     #[default]

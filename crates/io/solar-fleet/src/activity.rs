@@ -22,7 +22,6 @@ const PAGE: u32 = 500;
 /// Something that has happened to one or more objects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Entry {
     /// When it has last happened.
     pub time: Timestamp,
@@ -41,7 +40,6 @@ pub struct Entry {
 /// What has happened recently.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct Activity {
     /// The newest first.
     pub entries: Vec<Entry>,

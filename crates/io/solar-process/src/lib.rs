@@ -1,7 +1,6 @@
 //! Runs Helm, kustomize and git within limits of time, output and memory, and stops their children with them.
 //!
-//! The caller describes each [`Failure`], because it knows the flags and the input. This crate is an internal part of the program, and
-//! may change in any release.
+//! The caller describes each [`Failure`], because it knows the flags and the input.
 
 pub mod git;
 

@@ -1,7 +1,7 @@
 //! The decisions about packages that need their files, as plain synchronous functions.
 //!
 //! `solar_core::package_revision` has the decisions that only need cached objects, so `solar-core` does not depend on
-//! `krm`. Both crates are internal parts of the program, and may change in any release.
+//! `krm`.
 
 pub mod chart;
 pub mod files;

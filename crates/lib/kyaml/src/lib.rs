@@ -2,9 +2,6 @@
 //!
 //! Formatting and parsing again can change a document: comments move, and folded strings gain empty lines. kpt does
 //! both before and after each function, so a pipeline must do the same to produce the same bytes.
-//!
-//! This crate is an internal part of the program, and may change in any release. The exception is each item that `krm::yaml`
-//! re-exports.
 
 use std::borrow::Cow;
 

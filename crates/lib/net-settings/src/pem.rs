@@ -13,7 +13,6 @@ const END: &str = "-----END ";
 
 /// Why a PEM file cannot be used. It contains nothing of the file. Blocks are counted from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum InvalidPem {
     /// The file has no block of the wanted kind.
     #[error("it has no such block in PEM format")]

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use actix::fut::{ActorFutureExt as _, wrap_future};
 use actix::{Actor, Addr, AsyncContext as _, Handler, Message, Recipient, Supervised, Supervisor};
+use backoff::Backoff;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
@@ -20,7 +21,7 @@ use crate::inbox::{Received, ReconcileReason, Snapshot};
 use crate::limiter::{Cause, Flow, Granted, Held, Permit, Position, Progress, Waiter};
 use crate::place::{Lull, PLACE_KEPT, Place};
 use crate::reconciler::{Action, BackgroundTask, CellOf, Context, KeyOf, Reconciler, Restore};
-use crate::retry::{Failure, Retry, backoff};
+use crate::retry::{Failure, Retry};
 use crate::spawner::{Begun, Died, TaskHandle};
 use crate::status_edits::{EditPace, ShownStatus};
 use crate::supervision::guard;
@@ -611,7 +612,7 @@ impl<R: Reconciler> ObjectActor<R> {
     }
 
     fn next_backoff(&mut self, longest: Duration) -> Duration {
-        let wait = backoff(self.failures, RETRY_BASE, longest, self.rng.f64());
+        let wait = Backoff { first: RETRY_BASE, longest }.delay(self.failures, self.rng.f64());
         self.failures = self.failures.saturating_add(1);
         wait
     }

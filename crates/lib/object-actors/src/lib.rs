@@ -24,10 +24,7 @@ pub use history::PastReconcile;
 pub use inbox::{Received, ReconcileReason, Snapshot};
 pub use limiter::LimiterState;
 pub use reconciler::{Action, Context, Reconciler, Restore};
-pub use retry::{Failure, Retry, backoff};
+pub use retry::{Failure, Retry};
 pub use spawner::{Died, HookAction, PollHook, Spawner, TaskHandle};
 pub use supervision::{Handling, guard};
 pub use writes::count_write;
-
-/// The released name of [`HookAction`].
-pub use spawner::HookAction as Verdict;

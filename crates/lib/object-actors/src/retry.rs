@@ -44,35 +44,3 @@ impl Retry {
         Self { not_before: wait, ..self }
     }
 }
-
-/// Returns the delay after a failure. `failures` is the number of consecutive failures before it.
-///
-/// `base` doubles with each failure up to `longest`. `jitter` between 0 and 1 shortens the delay by up to a quarter.
-pub fn backoff(failures: u32, base: Duration, longest: Duration, jitter: f64) -> Duration {
-    let factor = 1_u32.checked_shl(failures).unwrap_or(u32::MAX);
-    base.saturating_mul(factor).min(longest).mul_f64(1.0 - 0.25 * jitter.clamp(0.0, 1.0))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn waits_double_up_to_the_longest_and_jitter_takes_off_a_quarter_at_most() {
-        let wait = |failures, jitter| {
-            backoff(failures, Duration::from_millis(200), Duration::from_secs(300), jitter).as_millis()
-        };
-        for (failures, jitter, expected) in [
-            (0, 0.0, 200),
-            (1, 0.0, 400),
-            (10, 0.0, 204_800),
-            (11, 0.0, 300_000),
-            (31, 0.0, 300_000),
-            (1_000, 0.0, 300_000),
-            (0, 1.0, 150),
-            (1_000, 0.5, 262_500),
-        ] {
-            assert_eq!(wait(failures, jitter), expected, "{failures} {jitter}");
-        }
-    }
-}

@@ -5,9 +5,8 @@
 
 use std::time::Duration;
 
+use backoff::Backoff;
 use tokio::time::Instant;
-
-use crate::retry::backoff;
 
 /// Delay after the first edit by another client, before the next one causes a reconcile.
 const BASE: Duration = Duration::from_secs(1);
@@ -100,7 +99,7 @@ impl EditPace {
         if self.is_forgotten(now) {
             self.in_a_row = 0;
         }
-        self.earliest = Some(now + backoff(self.in_a_row, BASE, LONGEST, jitter));
+        self.earliest = Some(now + Backoff { first: BASE, longest: LONGEST }.delay(self.in_a_row, jitter));
         self.in_a_row = self.in_a_row.saturating_add(1);
     }
 }

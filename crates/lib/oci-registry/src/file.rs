@@ -19,7 +19,6 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The response to [`RegistryClient::file`].
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum File {
     /// The file still has the given entity tag.
     Unchanged,

@@ -9,12 +9,12 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::ProxyRules;
 use super::client::RegistryClient;
 use super::http_download::HttpDownloads;
-use super::pem::{self, InvalidPem};
 use super::session::Timeouts;
 use super::transport::{ByteStream, Transport, TransportError};
+use net_settings::pem::{self, InvalidPem};
+use net_settings::proxy::ProxyRules;
 
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const USER_AGENT: &str = concat!("solar-controller/", env!("CARGO_PKG_VERSION"));

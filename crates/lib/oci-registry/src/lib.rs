@@ -62,8 +62,6 @@ pub use download::BlobStream;
 pub use error::{OciError, OciErrorKind, Operation};
 pub use file::File;
 pub use http_transport::{HttpOptions, HttpOptionsError};
-pub use net_settings::pem;
-pub use net_settings::proxy::{InvalidProxy, ProxyRules};
 pub use oci_names::{Credentials, Digest, InvalidName, Reference, check_repository, check_tag};
 pub use pauses::PATIENCE;
 pub use same_registry::SameRegistryError;

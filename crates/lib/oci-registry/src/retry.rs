@@ -3,13 +3,14 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use backoff::Backoff;
+
 use super::client::RegistryClient;
 use super::error::OciError;
 
 const ATTEMPTS: u32 = 3;
-const FIRST_DELAY: Duration = Duration::from_millis(500);
-/// If a registry asks for a longer delay, there is no retry.
-const MAX_DELAY: Duration = Duration::from_secs(5);
+/// If a registry asks for more than the longest delay, there is no retry.
+const RETRY: Backoff = Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(5) };
 
 /// Spreads the delays between attempts.
 pub(crate) struct Jitter(Mutex<fastrand::Rng>);
@@ -24,10 +25,10 @@ impl Jitter {
         if failures >= ATTEMPTS || !error.is_transient() || error.may_still_take_effect() {
             return None;
         }
-        let backoff = FIRST_DELAY * 2_u32.saturating_pow(failures - 1);
+        let backoff = RETRY.full(failures - 1);
         let delay = error.retry_after().unwrap_or(backoff);
         let spread = self.0.lock().unwrap_or_else(PoisonError::into_inner).f64();
-        (delay <= MAX_DELAY).then(|| delay + backoff.mul_f64(spread / 2.0))
+        (delay <= RETRY.longest).then(|| delay + backoff.mul_f64(spread / 2.0))
     }
 }
 

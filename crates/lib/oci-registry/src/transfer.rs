@@ -22,7 +22,6 @@ use super::types::Endpoint;
 
 /// Why a blob was not transferred.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
 pub enum TransferError {
     /// The caller's side has failed to read or write the content.
     #[error(transparent)]

@@ -40,6 +40,9 @@ pub struct ChartStatus {
     pub version: String,
     /// The digest by which clusters fetch it.
     pub digest: String,
+    /// The version for which the repository has other content now, while `Following` has the reason `TagMoved`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_version: Option<String>,
     /// When the last lookup ended. For an unchanged result, it is only renewed after an hour, or on request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]

@@ -199,6 +199,9 @@ pub struct ComponentVersionStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub descriptor_missing_since: Option<Time>,
+    /// The descriptor that is missing, as host, repository and digest. The grace period starts again for another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missing_descriptor: Option<String>,
     /// The last value of the recheck annotation that caused a check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_recheck: Option<String>,

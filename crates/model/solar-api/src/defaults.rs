@@ -16,7 +16,6 @@ const KEPT: [&str; 2] = ["CustomResourceDefinition", "Namespace"];
 
 /// With `Safe`, fields that are not set get careful values, and `targetNamespace` is required. Off by default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum Defaults {
     /// Each removal needs a confirmation, stages cover the first installation and need a Target, the first stage soaks, and
     /// CRDs and Namespaces outlive the workload.

@@ -419,7 +419,6 @@ pub struct Removal {
 
 /// A step of a removal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum RemovalStep {
     /// The workloads that depend on it are being removed.
     #[default]

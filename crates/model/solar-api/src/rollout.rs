@@ -48,7 +48,6 @@ pub struct Rollout {
 
 /// How the first revision of a Release reaches its Targets; `AtOnce` by default, and `Staged` with the defaults `Safe`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum FirstInstall {
     /// All Targets get it at once.
     AtOnce,

@@ -79,7 +79,6 @@ impl RolloutCheckSpec {
 
 /// The result of a check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum CheckResult {
     #[allow(missing_docs, reason = "a description would change the form of the schema")]
     Passed,

@@ -257,7 +257,6 @@ pub struct FirstTarget {
 
 /// How far a revision has come in one stage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum StagePhase {
     #[default]
     #[allow(missing_docs, reason = "a description would change the form of the schema")]

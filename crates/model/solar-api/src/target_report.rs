@@ -241,7 +241,6 @@ impl Restarts {
 
 /// Whether the Pods of the installed revision run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum HealthState {
     /// They do.
     Healthy,

@@ -83,7 +83,6 @@ pub struct ValuesReference {
 
 /// A kind of object with values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum ValuesKind {
     /// A Secret.
     #[default]
@@ -94,7 +93,6 @@ pub enum ValuesKind {
 
 /// What happens to a workload when its Release is unbound.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum DeletionPolicy {
     /// Flux uninstalls it.
     Uninstall,
@@ -226,7 +224,6 @@ impl HelmSettings {
 
 /// What happens to the CRDs in the chart's folder `crds`. By default they are created, and upgrades replace them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[non_exhaustive]
 pub enum CrdPolicy {
     /// They are left out.
     Skip,
@@ -251,7 +248,6 @@ pub struct DriftDetection {
 /// Whether Flux reverts drift (`enabled`, the default), only records an event (`warn`), or ignores it (`disabled`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-#[non_exhaustive]
 pub enum DriftMode {
     /// Changes are reverted.
     Enabled,

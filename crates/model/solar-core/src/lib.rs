@@ -3,9 +3,6 @@
 //! Nothing in this crate reads a clock, a socket or a file, and nothing waits. Observations come in as values, and the next
 //! steps go out as values. The actors of the controller package observe, ask this crate, and take the steps.
 //!
-//! This crate is an internal part of the program, and may change in any release. The exception is each type that a library crate
-//! exposes, such as `Delivery` through `solar_fleet::deliveries`: it keeps its public items, and may gain fields and variants.
-//!
 //! # Kinds
 //!
 //! Each kind has a module, such as [`release_binding`]. Its files are `cached` (what the cache keeps of an object),
@@ -43,7 +40,3 @@ pub mod store;
 pub mod target_report;
 pub mod targets;
 pub mod time;
-
-// Users of `solar-fleet` name its types by these paths. This workspace uses the real ones.
-#[doc(hidden)]
-pub use {naming::object, store::cache, store::table, store::unreadable, targets as target};

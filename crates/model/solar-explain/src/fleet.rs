@@ -172,7 +172,6 @@ impl State {
 
 /// What people are shown of a Target that is not ready, where its [`State`] would hide an outage or blame it for a Release.
 #[derive(Clone, Debug, PartialEq)]
-#[non_exhaustive]
 pub struct Shown {
     /// The state to show.
     pub state: State,
@@ -442,32 +441,4 @@ pub fn summary(fleet: &Fleet) -> Summary {
         |namespace: &Namespace| namespace.groups.first().map_or((Phase::Ready, None), Group::urgency);
     summary.namespaces.sort_by_key(urgency);
     summary
-}
-
-/// The Targets with the same cause.
-#[derive(Clone, Debug, PartialEq)]
-pub struct SharedCause {
-    /// The cause in a line. It may contain foreign text.
-    pub title: String,
-    /// The explanation of the first Target.
-    pub example: Explanation,
-    /// All of them.
-    pub targets: Vec<ObjectName>,
-}
-
-/// Groups the explanations of Targets by their cause. The cause with the most Targets comes first.
-#[deprecated = "use `triage`, which also ranks the causes"]
-pub fn causes(explanations: impl IntoIterator<Item = Explanation>) -> Vec<SharedCause> {
-    let mut causes: BTreeMap<String, SharedCause> = BTreeMap::new();
-    for example in explanations.into_iter().filter(Explanation::is_broken) {
-        let (target, title) = (example.path[0].object.name.clone(), example.title());
-        causes
-            .entry(title.clone())
-            .or_insert(SharedCause { title, example, targets: Vec::new() })
-            .targets
-            .push(target);
-    }
-    let mut causes: Vec<_> = causes.into_values().collect();
-    causes.sort_by_key(|cause| std::cmp::Reverse(cause.targets.len()));
-    causes
 }

@@ -3,9 +3,6 @@
 //! [`explain`] follows an object through its references to a typed [`Cause`], [`phase::Phase`] says how much it matters, and
 //! [`advice`] what to do. [`triage`] ranks all that needs attention in a fleet. A [`Snapshot`] has the objects of a command, and builds their [`Tree`]. `status`, `trace`, `debug` and
 //! `ui` all print these results, so they cannot disagree. Nothing here reads a clock, a socket or a file.
-//!
-//! Like `solar-core`, whose types it takes, this crate is an internal part of the program, and may change in any release.
-//! The exception is each type that `solar-fleet` exposes, such as `Snapshot`: it keeps its public items.
 
 pub mod advice;
 mod branches;
@@ -28,13 +25,8 @@ pub mod triage;
 
 pub use cause::{Cause, Explanation, Object, Step};
 pub use explain::{Facts, STATUS_NOT_WRITTEN, UNWRITTEN_FOR, Unwritten, explain};
-// Users of `solar-fleet` know it by this name.
-#[doc(hidden)]
-pub use finding::ObjectFinding as Finding;
 pub use finding::ObjectFinding;
 pub use links::Link;
-#[allow(deprecated, reason = "it stays public")]
-pub use references::named_artifacts;
 pub use references::referred;
 pub use scope::Scope;
 pub use snapshot::{DELIVERIES, Gap, Notice, OBSTACLES, Query, Snapshot};

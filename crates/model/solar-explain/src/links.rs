@@ -11,7 +11,6 @@ const MAX_ADDRESS: usize = 2_000;
 
 /// A link. Both parts are foreign text.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Link {
     /// What follows the prefix in the key of its annotation.
     pub name: String,

@@ -1,7 +1,5 @@
 //! The references between objects.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_core::naming::names;
 use solar_core::naming::object::ObjectName;
 use solar_core::package_revision::source;
 use solar_core::store::cache::Cache;
@@ -77,14 +75,4 @@ pub(crate) fn is_generated(cache: &Cache, Object { kind, name }: &Object) -> boo
 pub(crate) fn registry_bindings(cache: &Cache, target: &ObjectName) -> Vec<Object> {
     let bindings = registry_binding::of_target(cache, target).into_iter();
     bindings.map(|binding| Object::new("RegistryBinding", &binding.meta.name)).collect()
-}
-
-/// Returns the RenderArtifacts that the conditions of the Target `target` name.
-#[deprecated = "read `status.cause` of the Target instead"]
-pub fn named_artifacts(target: &ObjectName, conditions: &[Condition]) -> Vec<Object> {
-    let words = conditions.iter().flat_map(|condition| condition.message.split([' ', ',', ';', '(', ')']));
-    let names = words.filter(|word| word.starts_with(names::ARTIFACT_PREFIX));
-    names
-        .map(|name| Object::new("RenderArtifact", &target.sibling(name.trim_end_matches([':', '.']))))
-        .collect()
 }

@@ -91,7 +91,6 @@ impl Query {
 
 /// Why a query has no answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Gap {
     /// The CRD is not installed.
     Undefined,

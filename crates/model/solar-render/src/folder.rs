@@ -46,7 +46,6 @@ pub type Resources = Vec<(String, JsonObject)>;
 
 /// The objects of a folder.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
 pub enum Content {
     /// All clusters get the same objects.
     Same(Resources),

@@ -40,7 +40,6 @@ pub struct ReleaseContent {
 
 /// What a release chart hands to Helm.
 #[derive(Clone, Debug, Default, PartialEq)]
-#[non_exhaustive]
 pub struct WorkloadContent {
     /// The component in the name of the workload's HelmRelease.
     pub component: String,

@@ -36,7 +36,6 @@ const MAX_NAME: usize = 249;
 
 /// Why the entries of a Secret cannot sign. It never contains their values.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
 pub enum InvalidKeys {
     /// There are none, or too many.
     #[error("it has {0} entries, but needs one or two")]
@@ -61,7 +60,6 @@ struct Key {
 
 /// One signature.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Envelope {
     /// The signature with its payload and its certificate, as a JWS in JSON.
     pub jws: Vec<u8>,

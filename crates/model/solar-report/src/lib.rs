@@ -38,6 +38,3 @@ pub use report::{Flux, report, report_with_health, without_flux};
 pub use resources::{Checks, Evaluator, Resource, ResourceReading, Rule};
 pub use skipped_hooks::FirstInstallations;
 pub use workload::{FLUX_NAMESPACE_LABEL, Workload, WorkloadKind};
-
-/// The released name of [`ResourceReading`].
-pub use resources::ResourceReading as Outcome;

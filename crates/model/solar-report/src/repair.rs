@@ -7,7 +7,6 @@ use crate::unfinished::Unfinished;
 
 /// One step for the HelmRelease of a workload. An equal step is only taken once.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Repair {
     /// Read the chart of a first installation, and set [`POST_INSTALL_ANNOTATION`](crate::POST_INSTALL_ANNOTATION) if it has
     /// such a hook.

@@ -22,7 +22,6 @@ const MAX_OBJECTS: usize = 100;
 
 /// An object that a HelmRelease has installed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Resource {
     /// Its API group.
     pub group: String,

@@ -19,7 +19,6 @@ const MAX_REFUSAL: usize = 500;
 
 /// A kind in `apps/v1` whose health is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[non_exhaustive]
 pub enum WorkloadKind {
     /// A Deployment.
     Deployment,

@@ -5,8 +5,8 @@
 //! reconcile. Its ticket is returned however the job ends.
 
 mod push;
+mod second_writer;
 mod sign;
-mod takeover;
 
 use std::sync::{Arc, Mutex, PoisonError};
 

@@ -20,7 +20,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
-use super::takeover::Tag;
+use super::second_writer::Tag;
 use super::{ChartJob, ReadyChart};
 use crate::actors::shared::error::JobEnd;
 use crate::actors::shared::{access, signing};

@@ -19,7 +19,6 @@ use super::push::{BUSY, Push};
 use crate::actors::shared::error::JobEnd;
 use crate::actors::shared::signing;
 use crate::adapters::kubernetes::Regarding;
-use crate::adapters::log_targets;
 use crate::messages::render_artifact::ArtifactMessage;
 
 impl Push {
@@ -114,7 +113,7 @@ impl Push {
             self.task.coordinates.chart_url(),
             manifests.join(", ")
         );
-        tracing::warn!(target: log_targets::CHART_SIGNING, artifact = %name, note, "old signatures stay in the registry");
+        tracing::warn!(artifact = %name, note, "old signatures stay in the registry");
         if let Some(artifact) = app.cache.read().render_artifacts.get(name) {
             let note = condition::fit_text(&note, condition::MAX_NOTE);
             let event = NewEvent { warning: true, reason: "OCICleanupFailed", note };

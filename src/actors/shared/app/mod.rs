@@ -18,6 +18,7 @@ use oci_registry::RegistryClient;
 use solar_core::access::last_secrets::LastSecrets;
 use solar_core::render_artifact::FormerHosts;
 use solar_core::store::actor::ActorKey;
+use solar_core::store::triggers::cause_of_work;
 use solar_core::time::moment::Moment;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
@@ -31,10 +32,11 @@ use crate::adapters::clock::Clock;
 use crate::adapters::cpu::Cpu;
 use crate::adapters::kubernetes::{Api, EventSink, Payloads, SecretReads, SharedCache};
 use crate::adapters::memory::Budget;
-use crate::adapters::{log_targets, rng, traces};
+use crate::adapters::{rng, traces};
 use crate::messages::availability::CheckManifest;
 use crate::messages::render_pool::PoolMessage;
 use crate::messages::root::CriticalPartDied;
+use crate::messages::target::TakeRevision;
 
 /// How often an actor checks whether the Targets are listed.
 pub(in crate::actors) const UNTIL_LISTED: Duration = Duration::from_secs(1);
@@ -156,7 +158,7 @@ impl Application for App {
 
     fn span(key: &ActorKey, reason: ReconcileReason, parent: Option<&str>) -> tracing::Span {
         let span = tracing::info_span!(
-            target: log_targets::APP, "reconcile",
+            "reconcile",
             kind = key.kind.0,
             namespace = %key.object.namespace,
             name = %key.object.name,
@@ -199,7 +201,7 @@ impl App {
         };
         let registry = ports.registry.with_pauses(|host, pause| {
             tracing::info!(
-                target: log_targets::APP, host,
+                host,
                 seconds = pause.as_secs(),
                 "a registry has answered 429, so its requests pause"
             );
@@ -249,6 +251,14 @@ impl App {
         self.clock.now()
     }
 
+    /// Delivers the `order` of a Release to its Targets.
+    pub fn hand_out(&self, order: &TakeRevision) {
+        let affected = self.cache.hand_out(&order.release, &order.handed);
+        let cause = cause_of_work("Release", &order.release, affected.len(), false);
+        self.actors
+            .wake_all(affected.iter().map(|key| (key, ReconcileReason::RelatedChange)), cause.as_ref());
+    }
+
     /// Returns whether Porch's API server has the files of packages. Then this controller only renders them, and Porch
     /// does the rest.
     pub fn has_porch(&self) -> bool {
@@ -282,11 +292,11 @@ impl App {
 
     /// Reports to the root that a part that every object depends on has died.
     pub(in crate::actors) fn report_death(&self, part: &str, reason: String) {
-        tracing::error!(target: log_targets::APP, part, reason, "a critical part died");
+        tracing::error!(part, reason, "a critical part died");
         if let Some(parts) = self.parts.get()
             && parts.root.try_send(CriticalPartDied { part: part.to_owned(), reason }).is_err()
         {
-            tracing::error!(target: log_targets::APP, "the root could not be notified");
+            tracing::error!("the root could not be notified");
         }
     }
 

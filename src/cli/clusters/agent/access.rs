@@ -6,7 +6,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use oci_registry::pem;
+use net_settings::pem;
 use solar_terminal::duration;
 
 use crate::cli::args::connection::ConnectArgs;

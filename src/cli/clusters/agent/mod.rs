@@ -18,7 +18,6 @@ use tokio::net::TcpListener;
 
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Cluster;
-use crate::adapters::log_targets;
 use crate::agent::login::{self, Credentials};
 use crate::agent::{Agent, Connect, Program};
 use crate::cli::args::connection::{self, ConnectArgs, TargetArgs};
@@ -113,7 +112,7 @@ pub fn run(args: &AgentArgs) -> Result<(), String> {
             None => None,
         };
         let program = Arc::new(Program::new(args.version));
-        tracing::info!(target: log_targets::AGENT_COMMAND, reports_for = %agent.target, "the agent has started");
+        tracing::info!(reports_for = %agent.target, "the agent has started");
         tokio::select! {
             biased;
             _ = signals.next() => {}

@@ -9,7 +9,7 @@ use kube::api::{
     PostParams,
 };
 use kube::{Client, ResourceExt as _};
-use oci_registry::pem;
+use net_settings::pem;
 use serde_json::{Value, json};
 use solar_api::names::LAST_APPLIED_ANNOTATION;
 use solar_report::BOOTSTRAP;

@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use serde::Serialize;
+use solar_api::WorkloadCounts;
 use solar_api::conditions::{deliverable, installed, summary};
-use solar_api::{TargetCounts, WorkloadCounts};
 use solar_core::delivery::WorkloadState;
 use solar_core::delivery::reasons::Need;
 use solar_core::release::CachedRelease;
@@ -70,7 +70,7 @@ impl Line {
         Self {
             release: name.to_string(),
             wants,
-            workloads: summary.workloads.or(status.targets.map(without_summary)).filter(|_| is_counted),
+            workloads: summary.workloads.filter(|_| is_counted),
             reason: unready.map(|it| it.reason.clone()).or(summary.reason),
             message: unready.map(|it| it.message.clone()),
             needs_review: is_open && unready.is_some_and(|it| Need::of(&it.reason) == Some(Need::Person)),
@@ -109,17 +109,6 @@ impl Line {
         Some(
             self.message.as_ref().map_or_else(|| reason.to_owned(), |message| format!("{reason}: {message}")),
         )
-    }
-}
-
-/// Returns what an older controller says about the workloads. It has no numbers of its own for `behind` and `silent`.
-fn without_summary(TargetCounts { installed, installing, failed, unknown }: TargetCounts) -> WorkloadCounts {
-    WorkloadCounts {
-        current: installed,
-        updating: installing,
-        failed,
-        not_confirmed: unknown,
-        ..WorkloadCounts::default()
     }
 }
 

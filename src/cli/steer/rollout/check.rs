@@ -14,11 +14,11 @@ use solar_core::naming::object::ObjectName;
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_fleet::Authors;
-use solar_pipeline::check::{Access, Bounds, CheckEnding, Job, Program, Prometheus, Test};
-use solar_pipeline::version::ChartVersion;
 use solar_rollout::Subject;
-use solar_rollout::check::{attempt, effect, known, record, refusal, spec};
+use solar_rollout::check::results::{attempt, effect, known, record, refusal, spec};
+use solar_rollout::check::{Access, Bounds, CheckEnding, Job, Program, Prometheus, Test};
 use solar_rollout::commits::is_commit;
+use solar_rollout::version::ChartVersion;
 use solar_terminal::signals::Signals;
 use solar_terminal::{duration, warn};
 

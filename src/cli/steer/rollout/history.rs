@@ -143,7 +143,11 @@ pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) 
     let checks = records.iter().map(|record| Checked {
         record,
         author_is_verified: authors.is_verified(record),
-        is_outdated: subject.release.status.iter().any(|it| solar_rollout::check::is_outdated(it, record)),
+        is_outdated: subject
+            .release
+            .status
+            .iter()
+            .any(|it| solar_rollout::check::results::is_outdated(it, record)),
     });
     let checks: Vec<_> = checks.collect();
     let results =

@@ -8,6 +8,7 @@ use tokio::process::Command;
 
 use super::dependency::Remote;
 use super::{Archive, CHART_YAML, helm, only_archive, temporary, write};
+use crate::Unbuilt;
 use crate::context::Context;
 
 /// How to reach the dependencies of charts, where Helm's own configuration is not enough.
@@ -54,7 +55,7 @@ impl Access<'_> {
 pub(super) fn archive(
     context: &Context<'_>,
     Remote { name, repository, version }: &Remote,
-) -> Result<Archive, String> {
+) -> Result<Archive, Unbuilt> {
     let work = temporary()?;
     let [chart, cache, repositories] = ["chart", "cache", "repositories.yaml"].map(|it| work.path().join(it));
     let dependency = json!({ "name": name, "repository": repository, "version": version });
@@ -76,14 +77,16 @@ pub(super) fn archive(
     };
     // The flags hide Helm's own logins, and may only be meant for the push. So they come second.
     let (flags, ca_file) = (context.access.flags(repository), context.access.ca_file);
-    update(&[], None).or_else(|why| {
+    let updated = update(&[], None).or_else(|why| {
         if flags.is_empty() && ca_file.is_none() { Err(why) } else { update(&flags, ca_file) }
-    })?;
-    only_archive(&chart.join("charts"))
+    });
+    // Another machine may have the login or the route that this one lacks.
+    updated.map_err(|why| Unbuilt::OutOfReach(why.to_string()))?;
+    Ok(only_archive(&chart.join("charts"))?)
 }
 
 /// Returns the entries that `helm repo add` has written.
-fn configured(context: &Context<'_>) -> Result<Vec<Value>, String> {
+fn configured(context: &Context<'_>) -> Result<Vec<Value>, Unbuilt> {
     let printed = helm(context, Command::new("helm").args(["env", "HELM_REPOSITORY_CONFIG"]))?;
     let printed = String::from_utf8_lossy(&printed);
     let file = Path::new(printed.trim());

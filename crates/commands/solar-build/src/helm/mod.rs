@@ -22,6 +22,7 @@ pub use self::fetch::{Access, PlainHttp};
 use crate::context::Context;
 use crate::parallel::lock;
 use crate::root::Entry;
+use crate::unbuilt::{Unbuilt, faults};
 use crate::{annotations, git, ignore, kustomize, objects, release, sops, sources};
 
 pub(crate) const CHART_YAML: &str = "Chart.yaml";
@@ -36,7 +37,7 @@ struct Archive {
     bytes: Arc<[u8]>,
 }
 
-type Fetched = Arc<OnceLock<Result<Archive, String>>>;
+type Fetched = Arc<OnceLock<Result<Archive, Unbuilt>>>;
 
 /// The dependencies that are at hand. Many charts share a few.
 #[derive(Default)]
@@ -44,7 +45,7 @@ pub(crate) struct Dependencies {
     local: Mutex<BTreeMap<(PathBuf, ignore::Lists), Archive>>,
     remote: Mutex<BTreeMap<Remote, Fetched>>,
     /// The user's Helm repositories.
-    repositories: OnceLock<Result<Vec<Value>, String>>,
+    repositories: OnceLock<Result<Vec<Value>, Unbuilt>>,
 }
 
 /// Returns the files that `helm package` packs for `folder`.
@@ -52,20 +53,19 @@ pub(crate) fn files(
     context: &Context<'_>,
     folder: &Path,
     ignored: &ignore::Lists,
-) -> Result<Files, Vec<String>> {
+) -> Result<Files, Vec<Unbuilt>> {
     let shown = context.root.show(folder);
     let archive = package(context, folder, ignored, &[])?;
     let files = solar_render::unpack(&archive.bytes)
-        .map_err(|error| vec![format!("{shown}: {error}, which Flux refuses")])?;
+        .map_err(|error| vec![format!("{shown}: {error}, which Flux refuses").into()])?;
     if let Some(name) = kustomize::file_in(folder) {
         context.warn(format!(
             "{shown} is a chart, so its {name} has no effect: move the patches to spec.helm.patches"
         ));
     }
     if !files.keys().any(|path| may_have_objects(path)) {
-        return Err(vec![format!(
-            "{shown} has no templates, so its chart would remove all that clusters run of it"
-        )]);
+        let why = format!("{shown} has no templates, so its chart would remove all that clusters run of it");
+        return Err(vec![why.into()]);
     }
     let mut errors = Vec::new();
     for (path, bytes) in &files {
@@ -90,7 +90,7 @@ pub(crate) fn files(
             context.warn(format!("{shown}/{path}: a Secret {}", objects::READABLE_SECRET));
         }
     }
-    if errors.is_empty() { Ok(files) } else { Err(errors) }
+    if errors.is_empty() { Ok(files) } else { Err(faults(errors)) }
 }
 
 /// Returns the folders from which the chart in `folder`, which has these `entries`, takes dependencies.
@@ -118,17 +118,18 @@ fn package(
     folder: &Path,
     ignored: &ignore::Lists,
     trail: &[&Path],
-) -> Result<Archive, Vec<String>> {
+) -> Result<Archive, Vec<Unbuilt>> {
     let shown = context.root.show(folder);
-    let in_folder = |why: String| vec![format!("{shown}: {why}")];
+    let in_folder = |why: String| vec![Unbuilt::Faulty(why).at(&shown)];
     if trail.contains(&folder) {
         return Err(in_folder("it depends on itself".to_owned()));
     }
     context.note_use(folder);
-    let mut entries = context.root.files(folder, true)?;
+    let mut entries = context.root.files(folder, true).map_err(faults)?;
     // Otherwise an approval in the Release would change the version that it approves.
     entries.retain(|entry| !has_release(entry));
-    ignore::apply(context, folder, ignored, &mut entries, |it| may_have_objects(&it.to_string_lossy()))?;
+    ignore::apply(context, folder, ignored, &mut entries, |it| may_have_objects(&it.to_string_lossy()))
+        .map_err(faults)?;
     for name in ["Chart.lock", "requirements.lock"] {
         if entries.iter().any(|it| it.name == Path::new(name))
             && git::is_untracked(context.programs, folder, name)
@@ -139,7 +140,8 @@ fn package(
             ));
         }
     }
-    let (file, dependencies) = dependency::read(&entries).map_err(|why| vec![format!("{shown}/{why}")])?;
+    let (file, dependencies) =
+        dependency::read(&entries).map_err(|why| vec![format!("{shown}/{why}").into()])?;
     entries.retain(|entry| !dependencies.iter().any(|it| it.is_built_anew(&entry.name)));
     let work = temporary().map_err(in_folder)?;
     let copy = work.path().join("chart");
@@ -150,19 +152,20 @@ fn package(
         let added =
             supply(context, dependency, &entries, ignored, &trail).and_then(|archive| match archive {
                 Some(Archive { name, bytes }) => {
-                    write(&copy.join("charts").join(name), &bytes).map_err(|why| vec![why])
+                    write(&copy.join("charts").join(name), &bytes).map_err(|why| vec![why.into()])
                 }
                 None => Ok(()),
             });
         let causes = added.err().into_iter().flatten();
-        errors.extend(causes.map(|why| format!("{shown}/{file}: the dependency {}: {why}", dependency.name)));
+        errors
+            .extend(causes.map(|why| why.at(&format!("{shown}/{file}: the dependency {}", dependency.name))));
     }
     let archives = fs::read_dir(copy.join("charts")).into_iter().flatten().flatten();
     let archives: Vec<_> = archives.map(|it| it.file_name().display().to_string()).collect();
     errors.extend(
         dependency::check_versions(&dependencies, &archives)
             .err()
-            .map(|why| format!("{shown}/{file}: {why}")),
+            .map(|why| format!("{shown}/{file}: {why}").into()),
     );
     if !errors.is_empty() {
         return Err(errors);
@@ -171,14 +174,16 @@ fn package(
     let packaged =
         helm(context, Command::new("helm").arg("package").arg(&copy).arg("--destination").arg(&output));
     let archive = packaged
-        .map_err(|why| why.replace(&*copy.to_string_lossy(), &shown))
-        .and_then(|_| only_archive(&output));
-    let mut errors: Vec<_> =
-        placeholders(&entries, archive.as_ref().ok()).iter().map(|why| format!("{shown}/{why}")).collect();
+        .map_err(|cause| cause.map(|why| why.replace(&*copy.to_string_lossy(), &shown)))
+        .and_then(|_| Ok(only_archive(&output)?));
+    let mut errors: Vec<_> = placeholders(&entries, archive.as_ref().ok())
+        .iter()
+        .map(|why| format!("{shown}/{why}").into())
+        .collect();
     match archive {
         Ok(archive) if errors.is_empty() => return Ok(archive),
         Ok(_) => {}
-        Err(why) => errors.extend(in_folder(why)),
+        Err(why) => errors.push(why.at(&shown)),
     }
     Err(errors)
 }
@@ -215,24 +220,23 @@ fn supply(
     entries: &[Entry],
     ignored: &ignore::Lists,
     trail: &[&Path],
-) -> Result<Option<Archive>, Vec<String>> {
+) -> Result<Option<Archive>, Vec<Unbuilt>> {
     let folder = trail.last().copied().unwrap_or(Path::new("."));
     let committed: Vec<_> =
         entries.iter().filter_map(|it| it.name.to_str()?.strip_prefix("charts/")).collect();
-    let archive = match dependency.supply(&committed).map_err(|why| vec![why])? {
+    let archive = match dependency.supply(&committed).map_err(|why| vec![why.into()])? {
         Supply::Committed => return Ok(None),
         Supply::Remote(remote) => remote_archive(context, folder, remote).map_err(|why| vec![why])?,
         Supply::Local(path) => {
-            let source = context.root.folder(folder, path).map_err(|why| vec![why])?;
+            let source = context.root.folder(folder, path).map_err(|why| vec![why.into()])?;
             let key = (source.clone(), ignored.clone());
             let known = lock(&context.dependencies.local).get(&key).cloned();
             let archive = known.map_or_else(|| package(context, &source, ignored, trail), Ok)?;
             lock(&context.dependencies.local).insert(key, archive.clone());
             if !dependency.accepts(&archive.name) {
-                return Err(vec![format!(
-                    "its folder gives {}, and not the version {}",
-                    archive.name, dependency.version
-                )]);
+                let why =
+                    format!("its folder gives {}, and not the version {}", archive.name, dependency.version);
+                return Err(vec![why.into()]);
             }
             archive
         }
@@ -241,7 +245,7 @@ fn supply(
 }
 
 /// Takes what `helm dependency build` has left in the chart's `folder`, or else fetches it.
-fn remote_archive(context: &Context<'_>, folder: &Path, remote: Remote) -> Result<Archive, String> {
+fn remote_archive(context: &Context<'_>, folder: &Path, remote: Remote) -> Result<Archive, Unbuilt> {
     let name = format!("{}-{}.tgz", remote.name, remote.version);
     let path = folder.join("charts").join(&name);
     if path.exists() {
@@ -251,7 +255,7 @@ fn remote_archive(context: &Context<'_>, folder: &Path, remote: Remote) -> Resul
     fetched.get_or_init(|| fetch::archive(context, &remote)).clone()
 }
 
-fn helm(context: &Context<'_>, command: &mut Command) -> Result<Vec<u8>, String> {
+fn helm(context: &Context<'_>, command: &mut Command) -> Result<Vec<u8>, Unbuilt> {
     context.programs.run(command).map_err(|why| why.describe("`helm` is not on the PATH: install Helm"))
 }
 

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use solar_core::charts::values::merge;
 use solar_input::documents;
 use solar_review::Side;
-use solar_review::takeover::{Call, Former, Takeover, Version};
+use solar_review::moving_in::{Call, Former, Replacement, Version};
 
 use super::substitution::{Variables, substitute};
 use crate::application::{Application, Content, Kind, Origin};
@@ -56,7 +56,7 @@ pub(super) struct Old {
 
 impl Old {
     /// Pairs it with its `new` side. `kustomized` has the output for each of the [`Kustomizations`].
-    pub fn against(&self, new: Side, kustomized: &[Result<String, String>]) -> Result<Takeover, String> {
+    pub fn against(&self, new: Side, kustomized: &[Result<String, String>]) -> Result<Replacement, String> {
         // The message of the parser could quote a Secret.
         let parse = |text: &str| documents(text).map_err(|_| "its objects cannot be parsed".to_owned());
         let old = match &self.source {
@@ -70,7 +70,7 @@ impl Old {
                 Former::Documents(parse(replaced.as_ref().unwrap_or(printed))?)
             }
         };
-        Ok(Takeover {
+        Ok(Replacement {
             old,
             namespace: self.namespace.clone(),
             metadata: self.metadata.clone(),

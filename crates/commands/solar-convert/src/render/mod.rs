@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde_json::Value;
-use solar_review::takeover::{Finding, Outcome};
+use solar_review::moving_in::{Finding, Outcome};
 
 use self::former::Kustomizations;
 pub use self::tools::Tools;

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use solar_api::ReleaseSpec;
-use solar_build::drafts::{self, Drafts, Results, Unbuilt};
+use solar_build::Unbuilt;
+use solar_build::drafts::{self, Drafts, Results};
 use solar_build::{Access, Object, check};
 use solar_plan::Rendering;
-use solar_plan::render::takeovers;
-use solar_review::takeover::{Finding, Outcome, Takeover};
+use solar_plan::render::moving_in;
+use solar_review::moving_in::{Finding, Outcome, Replacement};
 use solar_terminal::interruption::interruptible;
 use tokio_util::sync::CancellationToken;
 
@@ -61,14 +62,14 @@ impl Tools<'_> {
             let case = case.as_ref().map_err(|why| Finding::NotCompared((*why).to_owned()))?;
             let spec = specs[case.release].as_ref().map_err(Finding::clone)?;
             let old = case.old.as_ref().map_err(|why| Finding::NotCompared(why.clone()))?;
-            let new = takeovers::side(spec, (LABEL, &case.target));
+            let new = moving_in::side(spec, (LABEL, &case.target));
             let key = digest(&format!("{old:?}{new:?}"));
             if let Some(known) = positions.get(&key) {
                 return Ok(*known);
             }
-            let takeover: Takeover = old.against(new, &kustomized).map_err(Finding::NotCompared)?;
+            let replacement: Replacement = old.against(new, &kustomized).map_err(Finding::NotCompared)?;
             positions.insert(key, distinct.len());
-            distinct.push(takeover);
+            distinct.push(replacement);
             Ok(distinct.len() - 1)
         };
         let found: Vec<_> = work.cases.iter().map(position).collect();
@@ -76,7 +77,7 @@ impl Tools<'_> {
         let progress = |done: usize| meter.count(done, distinct.len());
         progress(0);
         let outcomes =
-            takeovers::compare(&distinct, built, work.plain.clone(), &self.rendering, &progress, cancel)?;
+            moving_in::compare(&distinct, built, work.plain.clone(), &self.rendering, &progress, cancel)?;
         Ok(found.into_iter().map(|it| it.map_or_else(Outcome::from, |at| outcomes[at].clone())).collect())
     }
 

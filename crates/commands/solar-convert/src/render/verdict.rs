@@ -1,7 +1,7 @@
 //! Decides what the outcome of a comparison means for an application, and what is safe without one.
 
 use serde_json::Value;
-use solar_review::takeover::{Finding, Outcome};
+use solar_review::moving_in::{Finding, Outcome};
 
 use super::former::own_source;
 use crate::application::{Application, Kind, Verdict};
@@ -122,7 +122,7 @@ fn decide(facts: &Facts, outcome: Option<Outcome>) -> Decision {
 mod tests {
     use std::collections::BTreeSet;
 
-    use solar_review::takeover::Hooks;
+    use solar_review::moving_in::Hooks;
 
     use super::*;
 

@@ -11,7 +11,7 @@ use super::report::WaitState;
 use crate::effect::{Effect, Leaves};
 use crate::git::short;
 use crate::record::{Key, Progress, Record, Run, Set};
-use crate::version::ChartVersion;
+use solar_rollout::version::ChartVersion;
 
 /// What the cluster should store of an object.
 #[derive(Clone, Debug, Default, PartialEq)]

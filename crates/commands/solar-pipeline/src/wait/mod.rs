@@ -32,7 +32,7 @@ use solar_core::naming::object::ObjectName;
 pub use self::report::{Format, Report};
 pub use self::session::follow;
 use crate::git::Checkout;
-use crate::version::ChartVersion;
+use solar_rollout::version::ChartVersion;
 
 /// What to follow.
 #[derive(Clone, Debug)]

@@ -26,7 +26,7 @@ use super::report::{Item, Tally, WaitState};
 use super::tables::{Rollout, Stages};
 use super::view::View;
 use crate::record::Key;
-use crate::version::{self, Arrival};
+use solar_rollout::version::{self, Arrival};
 
 pub(super) type Marks = BTreeMap<ObjectName, Mark>;
 
@@ -203,11 +203,13 @@ fn count(
     }
     worst.map_or(WaitState::Done, |(target, mark)| {
         let why = format!("On Target {target}: {}", mark.why);
-        match mark.standing {
+        let verdict = match mark.standing {
             WorkloadProgress::Failed => WaitState::Failed(why),
             WorkloadProgress::Failing => WaitState::Failing(why),
             _ => WaitState::Waiting(why),
-        }
+        };
+        item.worst = Some((verdict.clone(), mark.why.to_string()));
+        verdict
     })
 }
 

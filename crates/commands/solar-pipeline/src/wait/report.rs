@@ -123,6 +123,8 @@ pub(super) struct Item {
     pub chart_version: Option<String>,
     /// A sentence about that version.
     pub remark: Option<String>,
+    /// The verdict of its worst Target, with the cause under which that Target is named.
+    pub worst: Option<(WaitState, String)>,
     counts: BTreeMap<Tally, usize>,
     /// The Targets that have not confirmed the change, by their cause.
     named: BTreeMap<Tally, BTreeMap<String, Vec<String>>>,
@@ -157,10 +159,12 @@ impl Item {
                 .rev()
                 .flat_map(|(tally, all)| all.iter().take(MAX_NAMED).map(move |it| (tally, it)))
         };
-        let is_repeated = |message: &str| {
-            message.starts_with("On Target") && shown().any(|(_, it)| message.ends_with(it.0))
-        };
-        lines.extend(self.verdict.message().filter(|it| !is_repeated(it)).map(|it| format!("  {it}")));
+        let is_repeated = self.worst.as_ref().is_some_and(|(verdict, why)| {
+            verdict.message() == self.verdict.message() && shown().any(|(_, (cause, _))| cause == why)
+        });
+        if !is_repeated {
+            lines.extend(self.verdict.message().map(|it| format!("  {it}")));
+        }
         for (tally, (why, targets)) in shown() {
             lines.push(format!("  {} on {}: {why}", tally.words(), listed_grouped(targets, MAX_NAMED)));
         }

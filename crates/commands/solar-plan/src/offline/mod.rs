@@ -73,7 +73,7 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     report.notes = world.doctors_findings(&edits.changed.iter().collect::<Vec<_>>());
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
-    report.dangers.extend(super::moves::danger(world.cache(), &before, &after));
+    report.dangers.extend(crate::danger::moves::danger(world.cache(), &before, &after));
     report.dangers.extend(before.pulls.dangers(&after.pulls));
     super::interim::describe(&world, &before, &after, &mut report);
     super::rollouts::describe(world.cache(), &before, &after, &mut report);

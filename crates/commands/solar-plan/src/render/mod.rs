@@ -1,9 +1,9 @@
 //! `--render`: fetches the charts of the workloads that change, and has their objects compared.
 
 mod charts;
+pub mod moving_in;
 mod residents;
 mod revisions;
-pub mod takeovers;
 
 use std::cell::OnceCell;
 use std::collections::BTreeMap;

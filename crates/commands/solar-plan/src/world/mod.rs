@@ -39,8 +39,8 @@ use self::previews::{Installed, Past, Previewed};
 use self::untouched::Decisions;
 use super::apply::{Applied, apply};
 use super::manifests::Manifest;
-use super::pulls::Pulls;
 use super::workloads::{Charts, Workload, Workloads};
+use crate::danger::pulls::Pulls;
 
 /// The kinds that say which version a range stands for. Without them, a plan has doubts.
 const FOR_VERSIONS: [&str; 2] = ["Component", "ReleaseRevision"];

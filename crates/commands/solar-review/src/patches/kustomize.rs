@@ -8,9 +8,6 @@ use solar_api::HelmPatch;
 use crate::objects::{Key, flatten};
 use crate::program::{Failure, Workplace, parse};
 
-/// How the message begins if a patch fails.
-pub(crate) const FAILED: &str = "spec.helm.patches cannot be applied";
-
 /// Returns the objects after `patches`.
 pub(crate) async fn apply(
     workplace: &Workplace,
@@ -35,8 +32,11 @@ pub(crate) async fn apply(
         Failure::Missing(_) => {
             Failure::Missing("spec.helm.patches needs `kustomize` or `kubectl` on the PATH".to_owned())
         }
-        Failure::Refused(why) => Failure::Refused(format!("{FAILED}: {}", solar_build::without_quotes(&why))),
-        broken @ Failure::Broken(_) => broken,
+        Failure::Refused(why) => Failure::Unpatched(format!(
+            "spec.helm.patches cannot be applied: {}",
+            solar_build::without_quotes(&why)
+        )),
+        other @ (Failure::Unpatched(_) | Failure::Broken(_)) => other,
     })?;
     Ok([flatten(parse(&printed)?), repeated].concat())
 }

@@ -7,4 +7,4 @@ mod estimate;
 mod kustomize;
 
 pub use self::estimate::estimate;
-pub(crate) use self::kustomize::{FAILED, apply};
+pub(crate) use self::kustomize::apply;

@@ -25,7 +25,6 @@ pub const CATALOG: &str = "ghcr.io/kptdev/krm-functions-catalog";
 
 /// Reports the progress of a rendering.
 #[derive(Debug)]
-#[non_exhaustive]
 pub enum Event<'e> {
     /// The functions of a package will run next.
     Package {

@@ -342,6 +342,7 @@ fn catalog() -> Vec<Full> {
             status: json!({
                 "conditions": [condition("Available", "False", "DescriptorMissing")],
                 "descriptorMissingSince": "2026-01-02T03:04:05Z",
+                "missingDescriptor": "registry.example/web@sha256:a",
                 "observedRecheck": "now",
                 "tagDigest": "sha256:01",
             }),
@@ -428,6 +429,7 @@ fn catalog() -> Vec<Full> {
                 "conditions": [],
                 "chart": {
                     "component": "web", "range": "1.x", "componentVersion": "web-1", "version": "1.0.0", "digest": "d",
+                    "movedVersion": "1.0.0",
                     "lastLookupTime": "2026-01-02T03:04:05Z", "withdrawnVersions": withdrawn_versions(),
                 },
             }),

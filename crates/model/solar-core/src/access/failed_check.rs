@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use backoff::Backoff;
+
 use crate::delivery::cause::Cause;
-use crate::time::backoff::Backoff;
 
 /// Why a registry could not be examined.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

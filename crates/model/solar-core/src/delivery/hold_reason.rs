@@ -45,11 +45,6 @@ impl fmt::Debug for HoldReason {
 }
 
 impl HoldReason {
-    /// An alias for users of the library crates, which expose this type through the cache.
-    #[deprecated(note = "use `HoldReason::Stopped`")]
-    #[expect(non_upper_case_globals, reason = "it stands for a variant")]
-    pub const Blocked: Self = Self::Stopped;
-
     /// All reasons, the most urgent first.
     pub const ALL: [Self; 13] = [
         Self::Faulty,

@@ -75,6 +75,11 @@ impl ObjectName {
     }
 }
 
+/// Returns whether `text` is a DNS label: at most 63 lower-case letters and digits, with hyphens between them.
+pub fn is_dns_label(text: &str) -> bool {
+    text.len() <= 63 && !text.contains('.') && is_domain_name(text)
+}
+
 /// Returns whether `text` is a lower-case domain name, which most kinds require as the name of an object.
 pub fn is_domain_name(text: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();

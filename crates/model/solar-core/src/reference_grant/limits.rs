@@ -9,9 +9,9 @@ use super::{CachedGrant, sources};
 use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
 use crate::naming::identity::FLUX_NAMESPACE;
+use crate::naming::object::is_dns_label;
 use crate::naming::object::{ObjectName, is_domain_name};
 use crate::naming::selector;
-use crate::relations::resolver::is_dns_label;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 

@@ -16,7 +16,7 @@ use crate::reporting::summary::Summary;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::time::moment::Moment;
-use crate::time::{backoff, retry};
+use crate::time::retry;
 
 /// How often the Secret is read, because Secrets are not watched. A changed Secret causes a check at once.
 const SECRET_INTERVAL: Duration = Duration::from_mins(5);
@@ -230,7 +230,7 @@ impl Memory {
             delay
         } else {
             self.failures = 0;
-            backoff::delay(0, interval, interval, jitter)
+            interval.mul_f64(1.0 - backoff::share(jitter))
         };
         self.rechecks = match &self.last {
             Some(last) if last.checked.is_like(&checked) => self.rechecks + u32::from(last.is_doubted),

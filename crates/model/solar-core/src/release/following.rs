@@ -28,13 +28,14 @@ struct Facts<'a> {
     has_stages: bool,
 }
 
-/// Returns the condition for a Release with the version `chosen`, or `None` while the lookup is pending.
+/// Returns the condition for a Release with the version `chosen`, or `None` while the lookup is pending. With the
+/// reason `TagMoved`, it also returns the version whose tag has moved.
 pub(super) fn condition(
     cache: &Cache,
     release: &CachedRelease,
     chart: &Chart,
     chosen: &CachedComponentVersion,
-) -> Option<Wanted> {
+) -> Option<(Wanted, Option<String>)> {
     let is_withdrawn = |version| blame::is_withdrawn(release.withdrawn_versions(), &chosen.chart, version);
     let (known, highest) = (versions::known(cache, chart), versions::listed(cache, chart).first().copied());
     // Until the rollout is complete, new Targets get the stable version.
@@ -47,7 +48,8 @@ pub(super) fn condition(
         .chain(highest)
         .chain(stable)
         .find_map(|it| Some((it, known.get(it)?.moved_to()?)));
-    decide(&Facts {
+    let moved_version = moved.as_ref().map(|(version, _)| (*version).to_owned());
+    let wanted = decide(&Facts {
         release: &release.meta.name,
         moved,
         chosen: &chosen.tag,
@@ -55,7 +57,9 @@ pub(super) fn condition(
         highest: highest.map(|it| (it, is_withdrawn(it))),
         lookup: Lookup::of(cache, chart),
         has_stages: release.rollout.as_ref().is_some_and(|it| !it.lacks_stages()),
-    })
+    })?;
+    let moved_version = if wanted.reason == TAG_MOVED { moved_version } else { None };
+    Some((wanted, moved_version))
 }
 
 fn decide(facts: &Facts<'_>) -> Option<Wanted> {
@@ -80,7 +84,6 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
             };
             (VERSION_GONE, message)
         }
-        // `--chart-version` looks for "version VERSION now" in this message.
         _ if let Some((moved, digest)) = &facts.moved => (
             TAG_MOVED,
             format!(

@@ -21,7 +21,6 @@ const MAX_WORD: usize = 128;
 
 /// What has happened to a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub enum RevisionFate {
     /// It has become the Release's current revision. This is never news.
     Begun,
@@ -47,7 +46,6 @@ impl RevisionFate {
 
 /// One step in the life of a revision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct Milestone {
     /// The id of the revision.
     pub revision: String,

@@ -39,13 +39,13 @@ pub fn as_requested(
     }
     allow_corrected_version(cache, release, &mut state);
     // The stable revision of a backup may be older than what runs, and an undo to it would be a downgrade.
-    // As after a takeover, an undo then leaves the Targets as they are.
+    // As after a succession, an undo then leaves the Targets as they are.
     if state.phase == RolloutPhase::Staged && roster.has_outdated(&state.stable) {
         (state.stable, state.unproven) = (String::new(), false);
     }
     if let Some(stages) = rollout.stages.as_ref().ok().filter(|_| roster.takes_over()) {
         state.unproven &= !is_established(cache, release, &state, now);
-        rollout::stage_takeover(&mut state, stages, now);
+        rollout::stage_succession(&mut state, stages, now);
     }
     blame::assign(cache, release, &mut state, roster);
     let rollout = CachedRollout { state: Some(state), ..rollout.clone() };

@@ -11,7 +11,7 @@ use super::{Milestone, changes, counts, following, held, lookup, milestones, sho
 use crate::relations::share::Share;
 use crate::release::CachedRelease;
 use crate::reporting::condition::{self, Wanted};
-use crate::reporting::summary::{DONE, Summary};
+use crate::reporting::summary::Summary;
 use crate::rollout::{Decision, Roster};
 use crate::rollout_check;
 use crate::store::cache::Cache;
@@ -31,14 +31,20 @@ pub fn status(
     let mut status = stored.clone();
     condition::set(&mut status.conditions, &resolve::condition(release, resolved), generation, now);
     let chosen = cache.component_versions.get(&release.content.component_version);
-    match release.chart.as_ref().zip(chosen).filter(|_| matches!(resolved, Resolved::Found { .. })) {
-        None => status.conditions.retain(|condition| condition.type_ != conditions::following::TYPE),
-        Some((chart, chosen)) => {
-            if let Some(wanted) = following::condition(cache, release, chart, chosen) {
-                condition::set(&mut status.conditions, &wanted, generation, now);
+    let moved_version =
+        match release.chart.as_ref().zip(chosen).filter(|_| matches!(resolved, Resolved::Found { .. })) {
+            None => {
+                status.conditions.retain(|condition| condition.type_ != conditions::following::TYPE);
+                None
             }
-        }
-    }
+            Some((chart, chosen)) => match following::condition(cache, release, chart, chosen) {
+                Some((wanted, moved_version)) => {
+                    condition::set(&mut status.conditions, &wanted, generation, now);
+                    moved_version
+                }
+                None => stored.chart.as_ref().and_then(|it| it.moved_version.clone()),
+            },
+        };
     match shorthand::targets_bound(cache, release) {
         None => status.conditions.retain(|condition| condition.type_ != targets_bound::TYPE),
         Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
@@ -74,7 +80,8 @@ pub fn status(
         status.open_checks = open.into_iter().collect();
     }
     status.announced = crate::rollout::announced(release.rollout.as_deref(), &status);
-    status.chart = chart_status(cache, release, resolved, &status);
+    status.chart =
+        chart_status(cache, release, resolved, &status).map(|it| ChartStatus { moved_version, ..it });
     let (held, hold) = held::condition(cache, &release.meta.name).unzip();
     match held {
         None => status.conditions.retain(|condition| condition.type_ != deliverable::TYPE),
@@ -132,7 +139,11 @@ fn is_same(mut stored: ReleaseStatus, status: &ReleaseStatus) -> bool {
 /// Keeps `Ready` from saying that nothing is left to do while the Release fails. `Ready` itself does not depend on clusters.
 fn qualify_ready(status: &mut ReleaseStatus) {
     let fails = status.targets.is_some_and(|it| it.failed > 0);
-    if let Some(ready) = status.conditions.iter_mut().find(|it| fails && it.message == DONE) {
+    if let Some(ready) = status
+        .conditions
+        .iter_mut()
+        .find(|it| fails && it.type_ == conditions::summary::READY && it.status == "True")
+    {
         "The Release fails on clusters: see its condition Installed".clone_into(&mut ready.message);
     }
 }

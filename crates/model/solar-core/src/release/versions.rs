@@ -190,7 +190,7 @@ impl<'a> History<'a> {
         if withdrawal.blame.is_none_or(|blame| blame.settings) && !has_gone_on && !is_outdated {
             return Some(Reputation::FailedWithSettings);
         }
-        // A takeover has no stable revision to return to, so only another version repairs its Targets.
+        // A succession has no stable revision to return to, so only another version repairs its Targets.
         let needs_another = stable.is_none() && withdrawal.blame.is_some_and(|blame| blame.version);
         let request = self.request_about(&withdrawal.revision);
         let is_left = request.is_some_and(|it| matches!(it.action, Action::UndoNow | Action::UndoVersion));

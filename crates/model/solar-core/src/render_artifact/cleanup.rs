@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use crate::time::backoff::Backoff;
+use backoff::Backoff;
+
 use crate::time::moment::Moment;
 use crate::time::retry;
 

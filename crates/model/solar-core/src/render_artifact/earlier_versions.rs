@@ -63,11 +63,13 @@ pub(super) fn unreported_failure(
         oci_cleanup::DELETION_PENDING => oci_cleanup::DELETION_PENDING,
         _ => oci_cleanup::DELETE_FAILED,
     };
-    let waits =
-        format!("An earlier version has to be deleted first, RenderArtifact {}: ", earlier.meta.name.name);
+    let name = &earlier.meta.name.name;
+    let message =
+        format!("An earlier version has to be deleted first, RenderArtifact {name}: {}", failure.message);
     let said = condition::find(&own, oci_cleanup::TYPE);
-    let is_reported = said.is_some_and(|said| said.reason == reason && said.message.starts_with(&waits));
-    (!is_reported).then(|| Wanted::no(oci_cleanup::TYPE, reason, waits + &failure.message))
+    let is_reported =
+        said.is_some_and(|it| it.reason == reason && it.message == condition::fit_message(&message));
+    (!is_reported).then(|| Wanted::no(oci_cleanup::TYPE, reason, message))
 }
 
 fn version(artifact: &CachedRenderArtifact) -> Option<i64> {

@@ -19,8 +19,8 @@ mod pruning;
 mod repointing;
 mod requests;
 mod same_tag;
+mod second_writer;
 mod stand_ins;
-mod takeover;
 mod triggers;
 mod view;
 
@@ -38,6 +38,6 @@ pub use requests::{
     open_push, pin, release, to_repoint, unbind,
 };
 pub use same_tag::{duplicate, on_other_hosts, others};
+pub use second_writer::{Claim, Verdict, witnesses};
 pub use stand_ins::stand_ins;
-pub use takeover::{Claim, Verdict, witnesses};
 pub use view::{Bindings, View};

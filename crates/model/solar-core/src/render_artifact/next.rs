@@ -11,7 +11,7 @@ use super::options::ArtifactOptions;
 use super::pruning::{remember_binding, wait_for_owner};
 use super::requests::pin;
 use super::same_tag::{duplicate, is_deleted_elsewhere};
-use super::takeover::awaits_witnesses;
+use super::second_writer::awaits_witnesses;
 use super::view::View;
 use crate::charts::oci_name;
 use crate::naming::object::ObjectName;

@@ -17,7 +17,6 @@ const COUNTS_FOR: i64 = 3_600;
 
 /// How far the charts have come with removing a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Presence {
     /// The newest chart has it.
     Running,

@@ -233,7 +233,7 @@ fn note_passed_stages(state: &mut RolloutStatus) {
 }
 
 /// Sends a first revision through the stages after all, because it would replace a running workload.
-pub fn stage_takeover(state: &mut RolloutStatus, stages: &Stages, now: Timestamp) {
+pub fn stage_succession(state: &mut RolloutStatus, stages: &Stages, now: Timestamp) {
     let is_open = state.phase == RolloutPhase::Staged;
     if is_inherited(state) || state.unproven && !is_open {
         (state.stable, state.unproven, state.inherited) = (String::new(), false, None);

@@ -37,7 +37,7 @@ fn blame(others: &[Other]) -> Blame {
 }
 
 /// Returns the blame for the revision `id`, or `None` while it or the stable one is not stored. `replaced` are the charts
-/// that a takeover replaces.
+/// that a succession replaces.
 fn of_revision(
     cache: &Cache,
     release: &ObjectName,

@@ -63,7 +63,7 @@ mod window;
 
 pub use advance::{Decision, Handout, advance};
 pub(crate) use begin::is_inherited;
-pub use begin::{Action, Request, begin, stage_takeover, was_stable, withdrawal};
+pub use begin::{Action, Request, begin, stage_succession, was_stable, withdrawal};
 pub use change::are_alike;
 pub(crate) use checks::open_checks;
 pub use events::{announced, events};

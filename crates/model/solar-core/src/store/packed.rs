@@ -317,7 +317,7 @@ pack_fields! {
     api::LastChange { hash, initial, time }
     api::CheckReference { revision, stage, namespace, name, scope }
     api::CheckRecord { check, attempt, result, author, time, message, link }
-    api::ChartStatus { component, range, component_version, version, digest, last_lookup_time, withdrawn_versions }
+    api::ChartStatus { component, range, component_version, version, digest, moved_version, last_lookup_time, withdrawn_versions }
     api::WithdrawnVersion { chart, version, resumed }
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
@@ -339,7 +339,7 @@ pack_fields! {
     api::RevisionCount { revision, targets, pending }
     api::StageStatus { name, total, done, pending, failed, silent, unchanged }
     api::TargetCounts { installed, installing, failed, unknown }
-    api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck, tag_digest }
+    api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, missing_descriptor, observed_recheck, tag_digest }
     api::ProfileStatus { observed_generation, matched_targets, conditions, cause }
     api::RenderTaskStatus {
         observed_generation, conditions, cause, chart_url, digest, attempts, observed_render_request, signed_with,

@@ -10,7 +10,7 @@
 //! | file or folder | contains |
 //! | --- | --- |
 //! | `decide` | the order of a decision |
-//! | `state`, `bookkeeping` | what the actor keeps between reconciles, and the writes that may wait |
+//! | `state/`, `bookkeeping` | what the actor keeps between reconciles, and the writes that may wait |
 //! | `triggers` | the actors that a change of a Target affects |
 //! | `outdated`, `withdrawal`, `deletion` | charts and tasks to delete |
 //! | `preview` | what the Target would install, for `plan` |
@@ -67,9 +67,5 @@ pub use preview::{Accepted, Preview, Start, preview};
 pub use report::partial::{partial_deliveries, refusal};
 pub use report::readiness::{Readiness, ReadinessCounts, since};
 pub use report::status::{failure, has_current_chart, postponable};
-pub use state::{REPEAT_AFTER, RecentAction, TargetState};
-pub use wanted::identities;
-
-// Users of `solar-fleet` name it by this path.
-#[doc(hidden)]
-pub use crate::delivery::hold_reason::HoldReason;
+pub use state::{REPEAT_AFTER, RecentAction, Requests, TargetState, Versions};
+pub use wanted::{identities, resolver};

@@ -1,6 +1,5 @@
 //! Time, retries, periodic checks and leader election.
 
-pub mod backoff;
 pub mod duration;
 pub mod interruption;
 pub mod lease;

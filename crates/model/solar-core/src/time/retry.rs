@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use crate::time::backoff::Backoff;
+use backoff::Backoff;
 
 const fn seconds(first: u64, longest: u64) -> Backoff {
     Backoff { first: Duration::from_secs(first), longest: Duration::from_secs(longest) }

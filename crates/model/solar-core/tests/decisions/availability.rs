@@ -33,7 +33,7 @@ const REFERENCE: &str = "descriptors.example/component-descriptors/acme.org/web@
 fn status(available: Option<(&str, &str)>, since: Option<i64>) -> ComponentVersionStatus {
     let condition = available.map(|(status, reason)| Condition {
         last_transition_time: Time(at(100)),
-        message: format!("of {REFERENCE}"),
+        message: "any text".to_owned(),
         observed_generation: Some(1),
         reason: reason.to_owned(),
         status: status.to_owned(),
@@ -42,6 +42,7 @@ fn status(available: Option<(&str, &str)>, since: Option<i64>) -> ComponentVersi
     ComponentVersionStatus {
         conditions: condition.into_iter().collect(),
         descriptor_missing_since: since.map(|since| Time(at(since))),
+        missing_descriptor: matches!(available, Some(PENDING | MISSING)).then(|| REFERENCE.to_owned()),
         observed_recheck: None,
         tag_digest: None,
         observed_generation: None,
@@ -80,6 +81,7 @@ fn always(finding: &AvailabilityFinding, wanted: (&str, &str)) {
         let since = (before == Some(PENDING)).then_some(0);
         let status = judge(&status(before, since), judged(finding, at(10_000)), GRACE);
         assert_eq!(short(&status), (wanted.0.into(), wanted.1.into(), None), "{before:?}");
+        assert_eq!(status.missing_descriptor, None);
     }
 }
 
@@ -160,30 +162,10 @@ fn a_condition_about_another_reference_does_not_count() {
 }
 
 #[test]
-fn a_reference_is_not_found_inside_a_longer_one() {
-    let longer = [format!("my.{REFERENCE}"), format!("my-{REFERENCE}"), format!("{REFERENCE}0")];
-    for other in longer {
-        for (available, since) in [(PENDING, Some(0)), (MISSING, None)] {
-            let mut before = status(Some(available), since);
-            before.conditions[0].message = format!("{other} is not in the registry");
-            let next = judge(&before, judged(&AvailabilityFinding::Absent, at(50_000)), GRACE);
-            assert_eq!(short(&next), (PENDING.0.into(), PENDING.1.into(), Some(50_000)), "{other}");
-        }
-    }
-    for message in
-        [format!("({REFERENCE})"), format!("\"{REFERENCE}\", says it"), format!("gone: {REFERENCE}.")]
-    {
-        let mut before = status(Some(PENDING), Some(10_000));
-        before.conditions[0].message = message;
-        assert_eq!(judge(&before, judged(&AvailabilityFinding::Absent, at(10_001)), GRACE), before);
-    }
-}
-
-#[test]
-fn a_message_without_a_reference_counts_for_its_observed_generation() {
-    let mut before = status(Some(PENDING), Some(10_000));
-    before.conditions[0].message = "the manifest is not there (yet)".to_owned();
-    assert_eq!(judge(&before, judged(&AvailabilityFinding::Absent, at(10_001)), GRACE), before);
+fn a_status_that_names_no_descriptor_counts_for_its_observed_generation() {
+    let named = status(Some(PENDING), Some(10_000));
+    let before = ComponentVersionStatus { missing_descriptor: None, ..named.clone() };
+    assert_eq!(judge(&before, judged(&AvailabilityFinding::Absent, at(10_001)), GRACE), named);
     let red = judge(&before, judged(&AvailabilityFinding::Absent, at(10_900)), GRACE);
     assert_eq!(short(&red).0, "False");
     let edited = Judged { generation: 2, ..judged(&AvailabilityFinding::Absent, at(10_900)) };

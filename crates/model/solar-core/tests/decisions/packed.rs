@@ -130,6 +130,7 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             observed_generation: Some(numbers.0),
             conditions: conditions.clone(),
             descriptor_missing_since: time,
+            missing_descriptor: a.clone(),
             observed_recheck: a.clone(),
             tag_digest: b.clone(),
         })?;

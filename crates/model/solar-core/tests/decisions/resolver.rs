@@ -1,7 +1,8 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
 use solar_core::naming::object::ObjectName;
-use solar_core::relations::resolver::{Candidate, is_dns_label, resolve};
+use solar_core::naming::object::is_dns_label;
 use solar_core::release::CachedRelease;
+use solar_core::targets::resolver::{Candidate, resolve};
 
 use crate::support::{labels, release};
 

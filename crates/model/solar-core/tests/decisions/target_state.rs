@@ -104,26 +104,26 @@ fn an_action_is_repeated_after_ten_seconds_unless_the_cache_shows_its_effect() {
     ];
     for (action, before, after) in cases {
         let mut state = TargetState::default();
-        assert!(state.begin(action.clone(), moment(1)), "{action:?}");
+        assert!(state.requests.begin(action.clone(), moment(1)), "{action:?}");
         let mut cache = model.cache();
         before(&mut cache, &task);
         plan(&mut state, &model, &cache, moment(10));
-        assert!(!state.begin(action.clone(), moment(10)), "{action:?} may still take effect");
+        assert!(!state.requests.begin(action.clone(), moment(10)), "{action:?} may still take effect");
         assert_eq!(state.next_check(moment(10), |_| 0), Some(REPEAT_AFTER), "{action:?}");
         assert!(!state.is_dispensable(), "{action:?}");
 
         let mut late = TargetState::default();
-        late.begin(action.clone(), moment(1));
+        late.requests.begin(action.clone(), moment(1));
         plan(&mut late, &model, &cache, moment(11));
-        assert!(!late.is_recent(&action), "{action:?} had no effect for ten seconds");
+        assert!(!late.requests.is_recent(&action), "{action:?} had no effect for ten seconds");
 
         let mut cache = model.cache();
         after(&mut cache, &task);
         plan(&mut state, &model, &cache, moment(10));
-        assert!(!state.is_recent(&action), "{action:?} has taken effect");
-        state.begin(action.clone(), moment(10));
-        state.failed(&action);
-        assert!(!state.is_recent(&action), "{action:?} has failed");
+        assert!(!state.requests.is_recent(&action), "{action:?} has taken effect");
+        state.requests.begin(action.clone(), moment(10));
+        state.requests.failed(&action);
+        assert!(!state.requests.is_recent(&action), "{action:?} has failed");
     }
 }
 
@@ -135,11 +135,11 @@ fn a_binding_that_no_watch_shows_is_requested_again_after_ten_seconds() {
     let mut state = TargetState::default();
     let artifact = binds(&plan(&mut state, &model, &cache, moment(0))).pop_first().unwrap();
     assert_eq!(state.next_check(moment(0), |_| 0), None);
-    state.answered(artifact.clone(), BindAnswer::Bound, moment(1));
+    state.requests.answered(artifact.clone(), BindAnswer::Bound, moment(1));
     let mut is_requested = |now| binds(&plan(&mut state, &model, &cache, moment(now))).contains(&artifact);
     assert!(!is_requested(10));
     assert!(is_requested(11));
-    state.answered(artifact, BindAnswer::Bound, moment(11));
+    state.requests.answered(artifact, BindAnswer::Bound, moment(11));
     assert_eq!(state.next_check(moment(11), |_| 0), Some(REPEAT_AFTER));
 }
 
@@ -152,16 +152,18 @@ fn an_answer_settles_the_request_that_came_before_it() {
     let action = RecentAction::Bind(artifact.clone(), name("edge/reg"));
     for (asked, answered, is_recent) in [(1, 2, false), (2, 2, false), (3, 2, true)] {
         let mut state = TargetState::default();
-        state.begin(action.clone(), moment(asked));
-        state.answered(artifact.clone(), BindAnswer::Bound, moment(answered));
+        state.requests.begin(action.clone(), moment(asked));
+        state.requests.answered(artifact.clone(), BindAnswer::Bound, moment(answered));
         plan(&mut state, &model, &cache, moment(4));
-        assert_eq!(state.is_recent(&action), is_recent, "asked at {asked}, answered at {answered}");
+        assert_eq!(state.requests.is_recent(&action), is_recent, "asked at {asked}, answered at {answered}");
     }
     let mut state = TargetState::default();
-    state.begin(action.clone(), moment(1));
-    state.begin(RecentAction::Unbind("other".into()), moment(1));
-    state.undelivered(&artifact);
-    assert!(!state.is_recent(&action) && state.is_recent(&RecentAction::Unbind("other".into())));
+    state.requests.begin(action.clone(), moment(1));
+    state.requests.begin(RecentAction::Unbind("other".into()), moment(1));
+    state.requests.undelivered(&artifact);
+    assert!(
+        !state.requests.is_recent(&action) && state.requests.is_recent(&RecentAction::Unbind("other".into()))
+    );
 }
 
 #[test]
@@ -183,7 +185,7 @@ fn an_artifact_is_asked_again_when_its_answer_says_so() {
         for (seconds, is_asked) in asked.iter().map(|at| (at, true)).chain(quiet.iter().map(|at| (at, false)))
         {
             let mut state = TargetState::default();
-            state.answered(artifact.clone(), answer.clone(), moment(1));
+            state.requests.answered(artifact.clone(), answer.clone(), moment(1));
             let plan = plan(&mut state, &model, &cache, moment(*seconds));
             assert_eq!(binds(&plan).contains(artifact), is_asked, "{answer:?} at {seconds}");
         }
@@ -207,12 +209,12 @@ fn a_refused_task_is_tried_again_after_thirty_seconds() {
     let mut state = TargetState::default();
     let tasks = creates(&plan(&mut state, &model, &cache, moment(0)));
     assert_eq!(tasks.len(), 2);
-    assert!(state.refused(&tasks[0], "quota", moment(0)), "it is the first refusal");
-    assert!(!state.refused(&tasks[0], "quota", moment(1)), "the cause is the same");
-    assert!(state.refused(&tasks[0], "webhook", moment(2)));
+    assert!(state.requests.refused(&tasks[0], "quota", moment(0)), "it is the first refusal");
+    assert!(!state.requests.refused(&tasks[0], "quota", moment(1)), "the cause is the same");
+    assert!(state.requests.refused(&tasks[0], "webhook", moment(2)));
     assert_eq!(creates(&plan(&mut state, &model, &cache, moment(31))), tasks[1..]);
     assert_eq!(creates(&plan(&mut state, &model, &cache, moment(32))), tasks);
-    state.created(&tasks[0]);
+    state.requests.created(&tasks[0]);
     model.settle();
     plan(&mut state, &model, &model.cache(), moment(100));
     assert!(state.is_dispensable(), "{state:?}");
@@ -222,25 +224,25 @@ fn a_refused_task_is_tried_again_after_thirty_seconds() {
 fn a_failed_look_up_is_repeated_ever_later_and_at_once_in_other_surroundings() {
     let mut state = TargetState::default();
     let fail = |state: &mut TargetState, now| {
-        state.looked_up(Some(Err("no route".to_owned().into())), "a".into(), now, 0.0);
+        state.versions.looked_up(Some(Err("no route".to_owned().into())), "a".into(), now, 0.0);
     };
     let mut now = moment(0);
     for wait in [5, 10, 20, 40, 80, 160, 300, 300] {
         fail(&mut state, now);
         assert_eq!(state.next_check(now, |_| 0), Some(Duration::from_secs(wait)));
-        assert!(!state.may_look_up(now + Duration::from_secs(wait - 1)));
+        assert!(!state.versions.may_look_up(now + Duration::from_secs(wait - 1)));
         now += Duration::from_secs(wait);
-        assert!(state.may_look_up(now));
+        assert!(state.versions.may_look_up(now));
         assert_eq!(state.next_check(now, |_| 0), None, "a wait of zero would be a busy loop");
     }
-    state.looked_up(None, "a".into(), now, 0.0);
+    state.versions.looked_up(None, "a".into(), now, 0.0);
     assert!(!state.is_dispensable(), "the number of failures counts");
     fail(&mut state, now);
-    state.looked_up(None, "b".into(), now, 0.0);
-    assert!(state.may_look_up(now) && state.is_dispensable());
+    state.versions.looked_up(None, "b".into(), now, 0.0);
+    assert!(state.versions.may_look_up(now) && state.is_dispensable());
     let throttled =
         FailedCheck { cause: "429".into(), blamed: None, retry_after: Some(Duration::from_secs(600)) };
-    state.looked_up(Some(Err(throttled)), "a".into(), now, 0.0);
+    state.versions.looked_up(Some(Err(throttled)), "a".into(), now, 0.0);
     assert_eq!(state.next_check(now, |_| 0), Some(Duration::from_secs(600)), "the registry asked for it");
 }
 
@@ -258,7 +260,7 @@ fn the_history_counts_for_the_registry_where_it_was_found_only() {
     for (host, expected) in [("registry.example.com", false), ("other.example.com", true)] {
         let mut state = TargetState::default();
         let look_up = found(host, 7);
-        state.looked_up(Some(Ok(look_up)), String::new(), moment(0), 0.0);
+        state.versions.looked_up(Some(Ok(look_up)), String::new(), moment(0), 0.0);
         assert_eq!(is_asked(&plan(&mut state, &model, &cache, moment(1))), expected, "{host}");
     }
 }
@@ -294,7 +296,7 @@ fn a_ready_chart_is_written_at_once_and_its_version_with_it() {
         }
         let mut state = TargetState::default();
         let look_up = found("registry.example.com", 0);
-        state.looked_up(Some(Ok(look_up)), String::new(), moment(0), 0.0);
+        state.versions.looked_up(Some(Ok(look_up)), String::new(), moment(0), 0.0);
         let reduced = plan(&mut state, &model, &model.cache(), moment(0));
         let status = reduced.steps.iter().find_map(|step| match step {
             TargetStep::WriteStatus(status) => Some((status.bootstrap_version, status.chart_url.is_some())),
@@ -321,7 +323,7 @@ fn a_request_behind_many_others_is_repeated_later() {
     ] {
         let mut state = TargetState::default();
         for action in &actions {
-            state.begin(action.clone(), moment(0));
+            state.requests.begin(action.clone(), moment(0));
         }
         let wait = state.next_check(moment(0), |artifact| if **artifact == *"shared" { messages } else { 0 });
         assert_eq!(wait, Some(Duration::from_secs(seconds)), "{actions:?} behind {messages}");
@@ -333,11 +335,11 @@ fn a_state_is_reduced_to_its_version_only_if_nothing_is_pending() {
     let version = AssignedVersion { version: 3, input: PayloadHash::of_bytes(b"input") };
     let mut state = TargetState::default();
     assert_eq!(state.only_version(), None);
-    state.assign_version(version);
+    state.versions.assign_version(version);
     for (highest, expected) in [(2, None), (0, Some(version))] {
-        state.looked_up(Some(Ok(found("host", highest))), String::new(), moment(0), 0.0);
+        state.versions.looked_up(Some(Ok(found("host", highest))), String::new(), moment(0), 0.0);
         assert_eq!(state.only_version(), expected, "a predecessor had {highest} versions");
     }
-    state.refused(&"task".into(), "quota", moment(0));
+    state.requests.refused(&"task".into(), "quota", moment(0));
     assert_eq!(state.only_version(), None);
 }

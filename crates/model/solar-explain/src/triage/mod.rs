@@ -40,7 +40,6 @@ use crate::{Cause, Explanation, Notice, Object, Snapshot};
 /// One thing that needs attention. A Target can have a part in several.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub struct FleetFinding {
     /// How much it matters.
     pub severity: Severity,

@@ -18,7 +18,6 @@ use crate::phase::Phase;
 /// The severities, the worst first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
-#[non_exhaustive]
 pub enum Severity {
     /// A workload fails, or a cluster is silent.
     Outage,

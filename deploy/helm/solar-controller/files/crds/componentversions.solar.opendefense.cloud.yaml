@@ -230,6 +230,12 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
+              missingDescriptor:
+                description: >-
+                  The descriptor that is missing, as host, repository and digest. The grace period
+                  starts again for another one.
+                nullable: true
+                type: string
               observedGeneration:
                 description: Generation of the spec that the conditions describe.
                 format: int64

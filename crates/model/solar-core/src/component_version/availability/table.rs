@@ -59,7 +59,8 @@ pub struct Judged<'a> {
 /// meanwhile, the monotonic clock must have shown the whole grace period as well.
 pub fn judge(status: &ComponentVersionStatus, judged: Judged<'_>, grace: Duration) -> ComponentVersionStatus {
     let Judged { finding, reference, at, .. } = judged;
-    let mut next = status.clone();
+    let missing_descriptor = matches!(finding, AvailabilityFinding::Absent).then(|| reference.to_owned());
+    let mut next = ComponentVersionStatus { missing_descriptor, ..status.clone() };
     let (wanted, since) = match finding {
         AvailabilityFinding::Present => (
             Wanted::yes(
@@ -112,13 +113,12 @@ pub(super) enum Missing {
 
 /// Returns what `status` says about a missing `reference`. `generation` is that of the ComponentVersion.
 ///
-/// A message without any reference was written by another client. It counts for the generation that it was written for.
+/// A status that names no descriptor comes from another client or an earlier release. It counts for the generation that it was written for.
 pub(super) fn missing(status: &ComponentVersionStatus, reference: &str, generation: i64) -> Option<Missing> {
     let available = condition::find(&status.conditions, reason::TYPE)?;
-    let is_of_this = if names_any(&available.message) {
-        names(&available.message, reference)
-    } else {
-        available.observed_generation == Some(generation)
+    let is_of_this = match &status.missing_descriptor {
+        Some(descriptor) => descriptor == reference,
+        None => available.observed_generation == Some(generation),
     };
     if !is_of_this {
         return None;
@@ -130,23 +130,6 @@ pub(super) fn missing(status: &ComponentVersionStatus, reference: &str, generati
     let is_pending = available.status == Status::Unknown.as_str()
         && available.reason == reason::DESCRIPTOR_MISSING_PENDING;
     is_pending.then_some(Missing::Since(since.0))
-}
-
-/// Returns whether `message` contains `reference` as a whole, not as a part of a longer one.
-fn names(message: &str, reference: &str) -> bool {
-    let continues_before = |before: &str| {
-        before
-            .ends_with(|c: char| c.is_alphanumeric() || matches!(c, '.' | '-' | '_' | '/' | ':' | '@' | ']'))
-    };
-    let continues_after = |after: &str| after.starts_with(char::is_alphanumeric);
-    message.match_indices(reference).any(|(at, _)| {
-        !continues_before(&message[..at]) && !continues_after(&message[at + reference.len()..])
-    })
-}
-
-/// Returns whether `message` contains any reference with a digest.
-fn names_any(message: &str) -> bool {
-    ["@sha256:", "@sha512:"].iter().any(|digest| message.contains(digest))
 }
 
 /// The condition at the beginning of the grace period.

@@ -267,6 +267,7 @@ fn written_unless_same(
     let before = version.status.get();
     let same = condition::same(&status.conditions, &before.conditions)
         && status.descriptor_missing_since == before.descriptor_missing_since
+        && status.missing_descriptor == before.missing_descriptor
         && status.observed_recheck == before.observed_recheck;
     (!same).then_some(status)
 }

@@ -50,7 +50,7 @@ pub struct Roster {
     /// The number of Targets for each content, and how many of them are behind; `None` stands for Targets without a delivery.
     contents: BTreeMap<Option<Box<str>>, (i32, i32)>,
     /// The number of Targets that keep the workload of an earlier Release until the first revision passes the stages.
-    takeovers: i32,
+    successions: i32,
     /// The withdrawn versions that Targets know from earlier Releases.
     withdrawn_on_targets: Vec<WithdrawnVersion>,
     /// A stable revision from a backup that Targets have left behind.
@@ -133,7 +133,7 @@ impl Roster {
         self.outdated.as_deref() == Some(stable)
     }
 
-    /// Returns the charts that a takeover replaces, as `NAME:VERSION`.
+    /// Returns the charts that a succession replaces, as `NAME:VERSION`.
     pub fn replaced(&self) -> &BTreeSet<String> {
         &self.replaced
     }
@@ -145,7 +145,7 @@ impl Roster {
 
     /// Returns whether the first revision would replace a running workload.
     pub fn takes_over(&self) -> bool {
-        self.takeovers > 0
+        self.successions > 0
     }
 
     /// Returns whether it has nothing that the cache lacks.
@@ -479,7 +479,7 @@ impl Roster {
             let behind = behind + sign * i32::from(entry.delivery.as_ref().is_some_and(Delivery::is_behind));
             self.contents.extend((count + sign > 0).then_some((content, (count + sign, behind))));
         }
-        self.takeovers +=
+        self.successions +=
             sign * i32::from(entry.delivery.as_ref().is_some_and(|it| it.baseline.awaits_stages));
         let lacks_health = entry.count == Some(Count::Installed)
             && entry.delivery.as_ref().is_some_and(|it| it.seen.checks == Checks::Unreported);

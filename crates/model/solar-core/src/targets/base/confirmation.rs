@@ -61,7 +61,7 @@ impl Confirmation {
     /// Returns whether `text` is an identity that a record can contain.
     pub fn is_identity(text: &str) -> bool {
         text.len() <= 1_024
-            && Identity::parse(text).is_some_and(|it| crate::relations::resolver::is_dns_label(it.name))
+            && Identity::parse(text).is_some_and(|it| crate::naming::object::is_dns_label(it.name))
     }
 }
 

@@ -97,12 +97,6 @@ impl Installation {
         self
     }
 
-    /// The released name of [`Self::for_successor`].
-    #[doc(hidden)]
-    pub fn inherited(self) -> Self {
-        self.for_successor()
-    }
-
     /// Returns whether all identities are complete.
     pub fn is_complete(&self) -> bool {
         self.releases.iter().all(|release| release.incomplete.is_none())

@@ -68,7 +68,9 @@ fn is_reported(name: &str, removal: &Removal, dependents: &Dependents, report: &
     report.version > removal.after_version
         && match removal.step {
             RemovalStep::Dependents => !shows_any(report, dependents),
-            _ => report.releases.iter().any(|chart| *chart.name == *name && chart.is_handed_over),
+            RemovalStep::HandOver => {
+                report.releases.iter().any(|chart| *chart.name == *name && chart.is_handed_over)
+            }
         }
 }
 

@@ -17,7 +17,7 @@ pub(crate) struct Slot<'a> {
     /// Its unique name, as far as it is known.
     pub(super) name: Option<&'a str>,
     pub(super) binding: Binding<'a>,
-    /// Its entry in the earlier charts. After a takeover or a rename, that is the entry of another Release.
+    /// Its entry in the earlier charts. After a succession or a rename, that is the entry of another Release.
     pub(super) last: Option<&'a InstalledRelease>,
 }
 

@@ -1,5 +1,5 @@
 //! Delays a Release that only gets a unique name because the Release that had it is unbound. That binding may just be renamed or
-//! misspelt, and a takeover would give the workload other content.
+//! misspelt, and a succession would give the workload other content.
 
 use super::doubts;
 use super::facts::Facts;
@@ -44,7 +44,7 @@ fn has_waited(facts: &Facts<'_>, successor: &AcceptedRelease<'_>, last: &Install
     facts.clock.is_old(successor.bound_since) && !was_redirected
 }
 
-/// Returns why the takeover of `last` waits: for a doubt, or else for the removal delay.
+/// Returns why the succession of `last` waits: for a doubt, or else for the removal delay.
 fn hold(
     facts: &Facts<'_>,
     bound: &[Bound<'_>],

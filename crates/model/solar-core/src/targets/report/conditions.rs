@@ -20,7 +20,7 @@ use crate::targets::next::wait::Wait;
 use crate::targets::wanted::registry::RenderRegistry;
 use crate::targets::wanted::releases::Releases;
 use crate::targets::wanted::unaccepted::Treatment;
-use crate::time::{backoff, retry};
+use crate::time::{retry, schedule};
 
 /// `ReleasesRendered`.
 pub(crate) struct ReleasesRendered {
@@ -262,5 +262,5 @@ pub(crate) fn next_check(view: &View<'_>, status: &api::TargetStatus) -> Option<
     let since = registry.or_else(releases)?.last_transition_time.0;
     // Targets do not all check at the same time.
     let spread = hash::fraction(&view.target.meta.uid);
-    Some(backoff::until_next_check(since, view.now, retry::MISSING.first, retry::MISSING.longest, spread))
+    Some(schedule::until_next_check(since, view.now, retry::MISSING, spread))
 }

@@ -21,7 +21,7 @@ use crate::targets::base::view::View;
 use crate::targets::past::Past;
 
 /// How long other Targets have to say that a first revision would replace their workload.
-const FOR_TAKEOVERS: Duration = Duration::from_secs(5);
+const FOR_SUCCESSIONS: Duration = Duration::from_secs(5);
 
 /// Returns the entry that `release` has, or would take over.
 pub(super) fn entry<'a>(
@@ -95,14 +95,14 @@ pub(crate) fn of(
 }
 
 /// Returns how long a Target without the workload still waits before it installs the first revision of `bound`. That may
-/// turn out to be a takeover, which has to pass the stages on this Target, too.
+/// turn out to be a succession, which has to pass the stages on this Target, too.
 pub(crate) fn probation(view: &View<'_>, past: &Past, bound: &BoundRelease) -> Option<Duration> {
     let state = bound.release.rollout_state().filter(|it| it.unproven && it.phase != RolloutPhase::Staged)?;
     let revision = bound.revision.as_ref().filter(|it| rollout::id_in(&it.meta.name.name) == state.stable)?;
     // Only wait once the earlier charts are known. A waiting Target never looks them up, and they may have this workload.
     let knows_its_workloads = past.installation().is_some() || past.provenance.in_registry().is_some();
     let age = Duration::from_secs(view.now.as_second().abs_diff(revision.created));
-    Some(FOR_TAKEOVERS.saturating_sub(age)).filter(|left| knows_its_workloads && !left.is_zero())
+    Some(FOR_SUCCESSIONS.saturating_sub(age)).filter(|left| knows_its_workloads && !left.is_zero())
 }
 
 /// Returns the withdrawn versions in `entry` that concern `release`. Each namespace has its own.

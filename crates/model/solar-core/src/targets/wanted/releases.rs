@@ -8,6 +8,7 @@ use solar_api::conditions::{accepted, releases_resolved as reason};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::identities::Assigned;
+use super::resolver::{self, Candidate, FilterReason, Filtered};
 use super::unaccepted::{self, Lack, Treatment, Unaccepted};
 use super::{baseline, finding, rivals};
 use crate::access::pull_secret::{self, PullSecrets};
@@ -18,7 +19,6 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
 use crate::relations::grant;
-use crate::relations::resolver::{self, Candidate, FilterReason, Filtered};
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;

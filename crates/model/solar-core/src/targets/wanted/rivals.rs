@@ -1,6 +1,7 @@
 //! How Releases of different teams meet on a Target. A Release with limits never displaces a workload of another namespace.
 
 use super::releases::{BoundRelease, repository};
+use super::resolver;
 use super::unaccepted::Names;
 use crate::delivery::hold_reason::HoldReason;
 use crate::naming::identity::{Identity, Workload};
@@ -8,7 +9,6 @@ use crate::naming::object::ObjectName;
 use crate::profile::{self, BindingStep};
 use crate::reference_grant::limits;
 use crate::relations::grant::allowed;
-use crate::relations::resolver;
 use crate::release::CachedRelease;
 use crate::store::table::IndexKey;
 use crate::targets::base::view::View;

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use solar_api::conditions::accepted;
 
 use super::releases::{BoundRelease, repository};
+use super::resolver::{FilterReason, Filtered};
 use super::rivals;
 use crate::naming::identity::Identity;
 use crate::naming::object::ObjectName;
 use crate::relations::grant;
-use crate::relations::resolver::{FilterReason, Filtered};
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;

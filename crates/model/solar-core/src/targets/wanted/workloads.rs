@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::identities::{self, Assigned, Claim, Hold, Running};
 use super::releases::{BoundRelease, Releases, repository};
+use super::resolver::FilterReason;
 use super::unaccepted::Treatment;
 use super::{dependencies, namespace_labels};
 use crate::naming::identity::Workload;
 use crate::naming::object::ObjectName;
-use crate::relations::resolver::FilterReason;
 use crate::render_task::Presence;
 use crate::rollout;
 use crate::store::table::IndexKey;

@@ -148,18 +148,18 @@ fn a_release_that_has_waited_for_a_name_only_takes_it_after_the_removal_delay() 
     const DELAYED: &str = "last:db new:Succeeds";
     for (words, expected) in [
         ("accepts new as=db", DELAYED),
-        ("accepts new as=db; waited db takeover=120", "new:db"),
+        ("accepts new as=db; waited db succession=120", "new:db"),
         ("accepts new as=db obstacle", "last:db new:HeldBack"),
         ("accepts new as=db bound-now", "new:db"),
         ("accepts new as=db; loses old to=new", "new:db"),
         ("accepts new as=db edited accepted=120", "new:db"),
         ("accepts new as=db edited accepted=119", DELAYED),
         ("accepts new as=db accepted=120", DELAYED),
-        ("accepts new as=db edited accepted=120; waited db takeover=1", DELAYED),
-        ("accepts new as=db; waited db takeover=120; dangling fleet", "last:db new:Waits"),
-        ("accepts new as=db; waited db takeover=120; dangling fleet; release old gone", "new:db"),
-        ("accepts new as=db; waited db takeover=120; dangling fleet; release old terminating", "new:db"),
-        ("accepts new as=db; waited db takeover=120; release old gone moved", "last:db new:Waits"),
+        ("accepts new as=db edited accepted=120; waited db succession=1", DELAYED),
+        ("accepts new as=db; waited db succession=120; dangling fleet", "last:db new:Waits"),
+        ("accepts new as=db; waited db succession=120; dangling fleet; release old gone", "new:db"),
+        ("accepts new as=db; waited db succession=120; dangling fleet; release old terminating", "new:db"),
+        ("accepts new as=db; waited db succession=120; release old gone moved", "last:db new:Waits"),
         ("accepts new as=db; accepts web needs=db", "last:db new:Succeeds web:Waits"),
     ] {
         check(&[(&format!("runs old as=db; {words}"), expected)]);

@@ -137,12 +137,12 @@ fn a_selector_from_a_backup_may_match_a_release_that_is_missing() {
 }
 
 #[test]
-fn a_takeover_only_waits_for_a_workload_that_it_would_displace_after_a_restore() {
-    let takeover = "runs old as=web; accepts new as=web bound-now; release new displaces=db";
+fn a_succession_only_waits_for_a_workload_that_it_would_displace_after_a_restore() {
+    let succession = "runs old as=web; accepts new as=web bound-now; release new displaces=db";
     check(&[
-        (&format!("{takeover}; runs db"), "last:db new:web db:Delay"),
+        (&format!("{succession}; runs db"), "last:db new:web db:Delay"),
         (
-            &format!("{takeover}; runs db inherited"),
+            &format!("{succession}; runs db inherited"),
             "last:db+inherited last:web new:Waits db:UnbindingNotSeen",
         ),
         (

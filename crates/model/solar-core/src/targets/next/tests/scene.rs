@@ -13,7 +13,7 @@
 //! | `loses db`: it gives way | `to=RELEASE` |
 //! | `release db` | `gone`, `terminating`, `selector`, `keep`, `kinds`, `all-kinds`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread`, `expedited=r2`, `restored-elsewhere`, `late` (for a rebuild) |
 //! | `change db`: the age of the last ones | `creation=AGE`, `content=AGE`, `version=AGE`, `acceptance=AGE` |
-//! | `waited db`: a timer | `removal=SECONDS`, `takeover=`, `chart=`, `dependents=`, `bindings=` |
+//! | `waited db`: a timer | `removal=SECONDS`, `succession=`, `chart=`, `dependents=`, `bindings=` |
 //! | `confirmed db` | `version=3`, `copied` (for another Target) |
 //! | `stopped db` | the stored status says `TooManyUninstalls` |
 //! | `restore fleet`, `dangling fleet` | `over` |
@@ -321,7 +321,7 @@ impl<'a> Scene<'a> {
         for it in self.all("waited") {
             for (option, missing) in [
                 ("removal", Missing::Release(it.subject.into())),
-                ("takeover", Missing::Predecessor(it.subject.into())),
+                ("succession", Missing::Predecessor(it.subject.into())),
                 ("chart", Missing::Chart(it.release.clone())),
                 ("dependents", Missing::Dependents(it.subject.into())),
                 ("bindings", Missing::UnknownReleases),

@@ -12,7 +12,7 @@ use solar_core::store::table::IndexKey;
 use solar_explain::escape;
 
 /// The pull settings of the Registries that are in use.
-pub(super) struct Pulls(BTreeMap<ObjectName, Pull>);
+pub(crate) struct Pulls(BTreeMap<ObjectName, Pull>);
 
 struct Pull {
     address: String,

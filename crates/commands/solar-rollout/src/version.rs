@@ -22,8 +22,10 @@ impl FromStr for ChartVersion {
 
 /// Whether a Release has taken a version, and otherwise why not.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Arrival {
+pub enum Arrival {
+    /// It has that version.
     Chosen,
+    /// It may still take it.
     Awaited(String),
     /// It has a higher version.
     Overtaken(String),
@@ -33,7 +35,7 @@ pub(crate) enum Arrival {
 
 impl ChartVersion {
     /// Decides for a Release whose `spec.chart.version` is `range`.
-    pub(crate) fn arrival(&self, range: Option<&str>, status: &ReleaseStatus) -> Arrival {
+    pub fn arrival(&self, range: Option<&str>, status: &ReleaseStatus) -> Arrival {
         let wanted = &*self.0;
         let Some(range) = range else {
             return Arrival::Excluded("--chart-version needs a Release with spec.chart".to_owned());
@@ -43,11 +45,10 @@ impl ChartVersion {
         let order = chart.and_then(|it| Some(parsed(&it.version)?.cmp(&parsed(wanted)?)));
         if order.is_some_and(std::cmp::Ordering::is_eq) {
             // The job may have pushed the other content. It is awaited, because the condition outlasts `accept-content` for a moment.
-            let own = format!(" version {} now", chart.map_or("", |it| &it.version));
-            let moved = status
-                .conditions
-                .iter()
-                .find(|it| it.reason == following::TAG_MOVED && it.message.contains(&own));
+            let is_of_another =
+                chart.is_some_and(|it| it.moved_version.as_ref().is_some_and(|moved| *moved != it.version));
+            let moved =
+                status.conditions.iter().find(|it| it.reason == following::TAG_MOVED && !is_of_another);
             return moved.map_or(Arrival::Chosen, |it| Arrival::Awaited(it.message.clone()));
         }
         if Range::parse(range).is_ok_and(|it| it.candidates([wanted]).is_empty()) {
@@ -76,7 +77,7 @@ impl ChartVersion {
 }
 
 /// Returns a sentence that names the version which a result is about. Unless that `was_asked` for, a range may have a later one.
-pub(crate) fn judged(chart: &ChartStatus, was_asked: bool) -> String {
+pub fn judged(chart: &ChartStatus, was_asked: bool) -> String {
     let is_exact = chart.range == chart.version;
     let hint = if was_asked || is_exact { "" } else { ". After a push, give --chart-version" };
     format!("This is about version {} of the chart{hint}", chart.version)
@@ -90,8 +91,8 @@ mod tests {
 
     #[test]
     fn a_version_that_was_pushed_again_is_awaited_until_its_content_is_accepted() {
-        for (moved, is_chosen) in [("1.1.0", false), ("1.2.0", true)] {
-            let message = format!("The repository has other content for version {moved} now");
+        for (moved, is_chosen) in [(Some("1.1.0"), false), (Some("1.2.0"), true), (None, false)] {
+            let message = "The repository has other content".to_owned();
             let conditions = json!([{
                 "type": "Following", "status": "False", "reason": "TagMoved", "message": message,
                 "lastTransitionTime": "2026-01-01T00:00:00Z",
@@ -100,6 +101,7 @@ mod tests {
                 chart: Some(ChartStatus {
                     range: "1.x".into(),
                     version: "1.1.0".into(),
+                    moved_version: moved.map(Into::into),
                     ..ChartStatus::default()
                 }),
                 conditions: serde_json::from_value(conditions).unwrap(),

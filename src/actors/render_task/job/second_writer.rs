@@ -9,7 +9,7 @@ use solar_core::render_task::{self, JobOutcome};
 use super::push::Push;
 use crate::actors::shared::access;
 use crate::actors::shared::error::JobEnd;
-use crate::actors::shared::takeover::{self, Doubt};
+use crate::actors::shared::second_writer::{self, Doubt};
 
 /// What the check has seen of the task's own tag.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -41,8 +41,8 @@ impl Push {
             let (namespace, registry) = (&task.meta.name.namespace, task.registry.as_ref());
             access::endpoint(app, "Target", namespace, registry, &at.base_url, &at.repository).await?
         };
-        let listed = takeover::listed(&app.registry, &endpoint, &claim).await?;
-        match takeover::verify(app, &app.registry, &endpoint, &claim, listed.as_ref()).await {
+        let listed = second_writer::listed(&app.registry, &endpoint, &claim).await?;
+        match second_writer::verify(app, &app.registry, &endpoint, &claim, listed.as_ref()).await {
             Ok(Verdict::InCharge) => {}
             Ok(Verdict::Replaced) => return Err(STOPPED),
             Err(Doubt::Registry(error)) => return Err(error.into()),

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 
-use super::{Hooks, Takeover};
+use super::{Hooks, Replacement};
 use crate::configuration::{names_secret, pod_template};
 use crate::difference::title;
 use crate::objects::{Key, Objects, RANDOM, Role, decode_secret, random_paths};
@@ -38,13 +38,13 @@ pub(super) fn hooks(objects: &Objects) -> Hooks {
 
 impl Comparable {
     /// Takes the objects that the other tool has rendered.
-    pub fn old(mut objects: Objects, takeover: &Takeover) -> Self {
+    pub fn old(mut objects: Objects, replacement: &Replacement) -> Self {
         for object in objects.values_mut().filter(|it| it.role != Role::Definition) {
             let Some(metadata) = object.value.get_mut("metadata").filter(|it| it.is_object()) else {
                 continue;
             };
             for field in ["labels", "annotations"] {
-                for (key, value) in takeover.metadata[field].as_object().into_iter().flatten() {
+                for (key, value) in replacement.metadata[field].as_object().into_iter().flatten() {
                     if metadata[field].is_object() || metadata[field].is_null() {
                         metadata[field][key] = value.clone();
                     }

@@ -6,12 +6,9 @@ use std::fmt;
 
 use solar_api::conditions::accepted;
 
-use crate::naming::object::ObjectName;
+use crate::naming::object::{ObjectName, is_dns_label};
 use crate::naming::selector;
 use crate::release::CachedRelease;
-
-/// The longest DNS label.
-const MAX_LABEL: usize = 63;
 
 /// A bound release.
 #[derive(Clone, Copy, Debug)]
@@ -223,16 +220,6 @@ pub(crate) fn excludes(holder: &CachedRelease, other: &CachedRelease) -> Result<
         // Candidates with invalid selectors were removed before.
         Ok(false) | Err(_) => Ok(()),
     }
-}
-
-/// Returns whether `name` is a DNS label: at most 63 lower-case letters and digits, with hyphens between them.
-pub fn is_dns_label(name: &str) -> bool {
-    let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    !name.is_empty()
-        && name.len() <= MAX_LABEL
-        && name.bytes().all(inner)
-        && !name.starts_with('-')
-        && !name.ends_with('-')
 }
 
 /// Orders candidates with the same priority.

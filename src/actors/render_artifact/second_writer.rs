@@ -13,7 +13,7 @@ use solar_core::store::cache::Cache;
 use super::credentials::any_endpoint;
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::CleanupFailure;
-use crate::actors::shared::takeover::{self, Doubt};
+use crate::actors::shared::second_writer::{self, Doubt};
 
 /// Returns the annotations of a new artifact for `owner`.
 pub(super) fn annotations(
@@ -42,8 +42,9 @@ pub(super) async fn before_deletion(
         // A Secret may have other credentials for each repository.
         let endpoint =
             if artifact.is_bootstrap() { endpoint.clone() } else { any_endpoint(app, &witness).await? };
-        let listed = takeover::listed(&app.registry, &endpoint, &claim).await.map_err(UntagError::from)?;
-        match takeover::verify(app, &app.registry, &endpoint, &claim, listed.as_ref()).await {
+        let listed =
+            second_writer::listed(&app.registry, &endpoint, &claim).await.map_err(UntagError::from)?;
+        match second_writer::verify(app, &app.registry, &endpoint, &claim, listed.as_ref()).await {
             Ok(Verdict::InCharge) => {}
             Ok(Verdict::Replaced) => return Ok(Verdict::Replaced),
             Err(Doubt::Registry(error)) => return Err(UntagError::from(error).into()),

@@ -63,7 +63,7 @@ pub enum Former {
 
 /// One application on one cluster.
 #[derive(Debug)]
-pub struct Takeover {
+pub struct Replacement {
     /// What the other tool applies.
     pub old: Former,
     /// The namespace of its objects that name none.
@@ -124,16 +124,16 @@ impl From<Finding> for Outcome {
 
 /// Compares each of `all`, several at a time. `progress` gets the number of finished comparisons.
 pub async fn compare(
-    all: &[Takeover],
+    all: &[Replacement],
     charts: &Charts,
     helm: &Helm<'_>,
     progress: &dyn Fn(usize),
 ) -> Vec<Outcome> {
     let (width, done) =
         (std::thread::available_parallelism().map_or(2, |it| (it.get() * 2).min(16)), Cell::new(0));
-    let one = async |(at, takeover): (usize, &Takeover)| {
-        let outcome = match charts.get(&takeover.new.setup.chart) {
-            Some(Ok(chart)) => Sides { takeover, chart, helm }.outcome().await,
+    let one = async |(at, replacement): (usize, &Replacement)| {
+        let outcome = match charts.get(&replacement.new.setup.chart) {
+            Some(Ok(chart)) => Sides { replacement, chart, helm }.outcome().await,
             Some(Err(NoChart::Missing(why) | NoChart::Unreadable(why) | NoChart::Unknown(why))) => {
                 Finding::NotCompared(why.clone()).into()
             }
@@ -157,20 +157,20 @@ enum Moment<'a> {
 }
 
 struct Sides<'a> {
-    takeover: &'a Takeover,
+    replacement: &'a Replacement,
     chart: &'a Chart,
     helm: &'a Helm<'a>,
 }
 
 impl Sides<'_> {
     async fn outcome(&self) -> Outcome {
-        let old = match &self.takeover.old {
+        let old = match &self.replacement.old {
             Former::Chart(call) => self.old_chart(call, Moment::Before(&call.version)).await,
             Former::Documents(documents) => {
                 let mut all = objects::flatten(documents.clone());
                 all.iter_mut().for_each(objects::decode_secret);
                 Ok(Rendering {
-                    objects: objects::collect(Vec::new(), all, &self.takeover.namespace),
+                    objects: objects::collect(Vec::new(), all, &self.replacement.namespace),
                     faults: Vec::new(),
                 })
             }
@@ -179,7 +179,7 @@ impl Sides<'_> {
             Ok(old) => Outcome {
                 hooks: Some(comparison::hooks(&old.objects)),
                 finding: self.finding(old).await.unwrap_or_else(|failure| match failure {
-                    Failure::Refused(why) => Finding::Invalid(why),
+                    Failure::Refused(why) | Failure::Unpatched(why) => Finding::Invalid(why),
                     Failure::Missing(why) | Failure::Broken(why) => Finding::NotCompared(why),
                 }),
                 has_lookup: self.chart.has_lookup,
@@ -190,7 +190,7 @@ impl Sides<'_> {
     }
 
     async fn finding(&self, old: Rendering) -> Result<Finding, Failure> {
-        let (takeover, settings) = (self.takeover, &self.takeover.new.setup.settings);
+        let (replacement, settings) = (self.replacement, &self.replacement.new.setup.settings);
         let new = self.new_chart(|_| {}).await?;
         let circumstances = Circumstances {
             old: self.is_upgraded().then_some(settings),
@@ -202,15 +202,15 @@ impl Sides<'_> {
         if let Some(why) = faults::judge(known, &new.faults, &circumstances).errors.pop_first() {
             return Ok(Finding::Invalid(why));
         }
-        let (old, new) = (Comparable::old(old.objects, takeover), Comparable::new(new.objects));
-        let differences = match (&takeover.old, old.differences(&new, &takeover.dispensable)) {
+        let (old, new) = (Comparable::old(old.objects, replacement), Comparable::new(new.objects));
+        let differences = match (&replacement.old, old.differences(&new, &replacement.dispensable)) {
             (Former::Chart(call), found) if !found.is_empty() => {
                 let again = self.old_chart(call, Moment::After).await?;
-                Comparable::old(again.objects, takeover).differences(&new, &takeover.dispensable)
+                Comparable::old(again.objects, replacement).differences(&new, &replacement.dispensable)
             }
             (Former::Documents(_), found) if !found.is_empty() && self.chart.remedy == Remedy::Patch => {
                 let plain = self.new_chart(remove_checksums).await?;
-                old.differences(&Comparable::new(plain.objects), &takeover.dispensable)
+                old.differences(&Comparable::new(plain.objects), &replacement.dispensable)
             }
             (_, found) => found,
         };
@@ -221,24 +221,24 @@ impl Sides<'_> {
     }
 
     fn is_upgraded(&self) -> bool {
-        matches!(&self.takeover.old, Former::Chart(call) if call.is_upgraded)
+        matches!(&self.replacement.old, Former::Chart(call) if call.is_upgraded)
     }
 
     async fn new_chart(&self, edit: impl FnOnce(&mut edited::Files)) -> Result<Rendering, Failure> {
         // Argo CD applies what Helm prints. In the other cases, both sides have passed through kustomize.
-        let is_reprinted = matches!(&self.takeover.old, Former::Chart(call) if !call.is_upgraded);
+        let is_reprinted = matches!(&self.replacement.old, Former::Chart(call) if !call.is_upgraded);
         let extras = Extras { is_reprinted, ..Extras::default() };
-        self.render(&self.takeover.new, Moment::After, edit, &extras).await
+        self.render(&self.replacement.new, Moment::After, edit, &extras).await
     }
 
     async fn old_chart(&self, call: &Call, moment: Moment<'_>) -> Result<Rendering, Failure> {
-        let new = &self.takeover.new.setup;
+        let new = &self.replacement.new.setup;
         let mut settings = new.settings.clone();
         (settings.helm.patches, settings.helm.keep) = (call.patches.clone(), None);
         let setup = Setup {
             chart: new.chart.clone(),
             release_name: call.release_name.clone(),
-            namespace: self.takeover.namespace.clone(),
+            namespace: self.replacement.namespace.clone(),
             values: call.values.clone(),
             settings,
         };
@@ -275,6 +275,6 @@ impl Sides<'_> {
         // Many charts refuse an upgrade if they cannot look up their passwords.
         let occasion =
             Occasion { is_upgrade: self.is_upgraded() && !chart.has_lookup, is_next_revision: false };
-        render::objects(self.helm, &self.takeover.apis, &copy, (side, occasion, extras), None).await
+        render::objects(self.helm, &self.replacement.apis, &copy, (side, occasion, extras), None).await
     }
 }

@@ -8,7 +8,7 @@ use solar_build::Object;
 use solar_core::charts::values;
 use solar_review::Side;
 use solar_review::helm::Helm;
-use solar_review::takeover::{self, Outcome, Takeover};
+use solar_review::moving_in::{self, Outcome, Replacement};
 use tokio_util::sync::CancellationToken;
 
 use super::{Access, Built, charts};
@@ -29,7 +29,7 @@ pub fn side(spec: &ReleaseSpec, (key, value): (&str, &str)) -> Side {
 ///
 /// `progress` gets the number of finished comparisons. It blocks, and must not be called from an async task.
 pub fn compare<'a>(
-    all: &[Takeover],
+    all: &[Replacement],
     built: impl IntoIterator<Item = &'a Object>,
     plain: BTreeSet<String>,
     rendering: &Rendering<'_>,
@@ -43,7 +43,7 @@ pub fn compare<'a>(
     let compared = registries.runtime.block_on(cancel.run_until_cancelled(async {
         let addresses = all.iter().map(|it| &it.new.setup.chart).collect();
         let charts = charts::fetch(&registries, &access, rendering.plain_http, addresses).await;
-        takeover::compare(all, &charts, &helm, progress).await
+        moving_in::compare(all, &charts, &helm, progress).await
     }));
     compared.ok_or_else(|| "interrupted".to_owned())
 }

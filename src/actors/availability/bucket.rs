@@ -9,7 +9,7 @@ use governor::middleware::StateInformationMiddleware;
 use governor::state::{InMemoryState, NotKeyed};
 use governor::{Quota, RateLimiter};
 
-use super::clock::Clock;
+use crate::adapters::clock::Clock;
 
 /// Tokens per second.
 pub const PER_SECOND: u32 = 10;

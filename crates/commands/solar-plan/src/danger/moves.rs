@@ -8,7 +8,7 @@ use solar_review::text::named;
 use crate::world::Installations;
 
 /// Returns the danger, if there are such Targets.
-pub(super) fn danger(cache: &Cache, before: &Installations, after: &Installations) -> Option<String> {
+pub(crate) fn danger(cache: &Cache, before: &Installations, after: &Installations) -> Option<String> {
     let moved = after.targets.iter().filter_map(|(name, outcome)| {
         let earlier = before.targets.get(name)?;
         let (old, new) =

@@ -6,19 +6,20 @@ mod headers;
 mod program;
 mod prometheus;
 mod query;
+pub mod results;
 mod samples;
 mod turn;
 
 use std::time::Duration;
 
+use crate::Subject;
+use crate::check::results::{effect, record, refusal, spec};
 use jiff::Timestamp;
 use kube::{Api, Client};
 use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::Problem;
-use solar_rollout::Subject;
-use solar_rollout::check::{effect, record, refusal, spec};
 use solar_terminal::signals::{Ended, Signals};
 use solar_terminal::warn;
 use tokio::time::{Instant, sleep, timeout};

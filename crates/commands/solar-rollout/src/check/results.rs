@@ -11,7 +11,7 @@ use solar_core::naming::object::ObjectName;
 use solar_core::rollout::attempts;
 use solar_fleet::Problem;
 
-use super::order;
+use crate::order;
 
 /// Returns the checks that `status` knows: the open ones, and those with a result. Each has its latest scope.
 pub fn known(status: &ReleaseStatus) -> BTreeSet<&CheckReference> {

@@ -1,4 +1,4 @@
-//! After a restart or takeover: late requests of the previous controller, and earlier bootstrap versions.
+//! After a restart or a change of the leader: late requests of the previous controller, and earlier bootstrap versions.
 //! Also changes that must take effect at once.
 
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ async fn first_deletion(clean: bool) -> Duration {
 }
 
 #[test]
-fn after_a_takeover_nothing_is_deleted_before_late_requests_have_arrived() {
+fn after_a_failover_nothing_is_deleted_before_late_requests_have_arrived() {
     let waited = on_paused_time(|| first_deletion(false));
     assert!((TAKEOVER_WAIT..TAKEOVER_WAIT + AT_ONCE).contains(&waited), "{waited:?}");
 }

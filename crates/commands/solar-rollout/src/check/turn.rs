@@ -1,5 +1,7 @@
 //! Decides from a Release whether a check is due. A checker may read nothing else.
 
+use crate::check::results::{attempt, decisive, known};
+use crate::current_condition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_api::{
@@ -9,8 +11,6 @@ use solar_core::delivery::reasons::{DeliverableReason, Need, VersionReason};
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 use solar_core::rollout;
-use solar_rollout::check::{attempt, decisive, known};
-use solar_rollout::current_condition;
 
 use super::CheckEnding;
 use crate::version::{Arrival, ChartVersion};
