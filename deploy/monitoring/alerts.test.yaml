@@ -2,7 +2,7 @@
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 tests:
-  - name: an ordinary rollout, a takeover, and single errors cause no alert
+  - name: an ordinary rollout, a failover, and single errors cause no alert
     interval: 1m
     input_series:
       - series: solar_build_info{namespace="solar-system", job="solar", pod="a", version="1"}

@@ -24,7 +24,7 @@ fn before_mistake(namespace: &'static str, target: &str) -> Option<Story> {
 }
 
 #[test]
-fn with_template_2_a_takeover_deletes_the_workload() {
+fn with_template_2_a_succession_deletes_the_workload() {
     let Some(mut story) = before_mistake("old-takeover", "takeover") else { return };
     assert_eq!(story.install(&mistake("takeover", 2)), [CHANGED, INSTALLED]);
 }
@@ -74,7 +74,7 @@ fn running(namespace: &'static str) -> Option<(Story, String)> {
 }
 
 /// Lets the Release `green` take over from `blue`.
-fn take_over(story: &mut Story) {
+fn bind_successor(story: &mut Story) {
     story.create_release("green", json!({ "priority": 5, "values": { "name": "web", "message": "green" } }));
     story.bind("edge", "green");
     assert_eq!(story.follow("edge"), [UPGRADED]);
@@ -82,9 +82,9 @@ fn take_over(story: &mut Story) {
 }
 
 #[test]
-fn a_takeover_and_a_rollback_across_it_upgrade_in_place() {
+fn a_succession_and_a_rollback_across_it_upgrade_in_place() {
     let Some((mut story, first)) = running("takeover") else { return };
-    take_over(&mut story);
+    bind_successor(&mut story);
     assert_eq!(story.install(&first), [UPGRADED]);
     assert_eq!(story.values("web")["message"], "blue");
 }
@@ -106,7 +106,7 @@ fn a_new_unique_name_and_a_colliding_release_keep_the_workload_until_it_is_unbou
 #[test]
 fn a_target_with_former_names_keeps_the_workloads_of_its_predecessor() {
     let Some((mut story, _)) = running("former-names") else { return };
-    take_over(&mut story);
+    bind_successor(&mut story);
     story.bind("site", "green");
     story.create_target("site", &["edge"]);
     assert_eq!(story.follow("site"), NOTHING);
@@ -119,7 +119,7 @@ fn a_target_with_former_names_keeps_the_workloads_of_its_predecessor() {
 #[test]
 fn without_a_record_the_guard_refuses_another_identity_and_its_command_resolves_that() {
     let Some((mut story, _)) = running("guard") else { return };
-    take_over(&mut story);
+    bind_successor(&mut story);
     story.delete("Target", "edge");
     story.until_none("RenderArtifact");
     story.until_none("RenderTask");
@@ -309,7 +309,7 @@ fn a_return_to_an_earlier_chart_keeps_the_later_crds_until_another_chart_follows
     }
 }
 
-/// Upgrades the controller of a folder in `tests/fixtures`, and then makes the first change and the first takeover.
+/// Upgrades the controller of a folder in `tests/fixtures`, and then makes the first change and the first succession.
 fn upgrade_from(folder: &'static str) {
     let Some(mut story) = Story::empty(folder) else { return };
     story.push_fixtures(folder);

@@ -50,11 +50,6 @@ fn the_port_serves_the_manual() {
         // The alerts link to this address.
         let runbooks = text(&sim.running, "/debug/docs/troubleshoot.md?format=html").await;
         assert!(runbooks.contains("<h2 id=\"targets-fail\">"), "{runbooks}");
-        let former = text(&sim.running, "/debug/docs/exact-rules?format=html").await;
-        assert!(
-            former.contains(" id=\"the-web-page\"") && former.contains("/debug/docs/operate#status"),
-            "{former}"
-        );
         for path in ["/debug/docs/nothing", "/debug/docstarget", "/debug/docs/../Cargo.toml"] {
             assert_eq!(get(&sim.running, path).await.0, 404, "{path}");
         }

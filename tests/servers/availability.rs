@@ -102,7 +102,7 @@ pub fn only_the_leader_checks_descriptors(kind: ServerKind) {
     suspend(&first);
     let before = heads();
     cluster.until("the second process takes the lease", Some(&second.log), || {
-        // Counted first, so that a check after the takeover is not blamed on the standby.
+        // Counted first, so that a check after the failover is not blamed on the standby.
         let counted = heads();
         let is_taken = holder(&cluster) != leader;
         assert!(is_taken || counted == before, "the standby has checked a descriptor");

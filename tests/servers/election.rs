@@ -44,7 +44,7 @@ fn time(cluster: &TestCluster, field: &str) -> Timestamp {
 }
 
 /// Asserts that the current leader took the Lease after the last write of the process `who`.
-fn assert_takeover_after_last_write_of(cluster: &TestCluster, who: &str) {
+fn assert_failover_after_last_write_of(cluster: &TestCluster, who: &str) {
     let (last, taken) = (cluster.last_write(who).unwrap(), time(cluster, "acquireTime"));
     assert!(last < taken, "{who} wrote at {last}, and another process leads since {taken}");
 }
@@ -88,7 +88,7 @@ pub fn the_standby_takes_over_at_once_when_the_leader_shuts_down(kind: ServerKin
     assert_eq!(cluster.exit_code(&mut first), Some(0), "{}", first.log.text());
     until_readyz(&cluster, &second, "ok");
     assert!(second.log.says("this process leads", "clean", &json!(true)), "{}", second.log.text());
-    assert_takeover_after_last_write_of(&cluster, "first");
+    assert_failover_after_last_write_of(&cluster, "first");
     touch(&cluster, "web-next", 7);
     cluster
         .until("the change has arrived", Some(&second.log), || cluster.is_ready_with_version("staging", 2));
@@ -128,7 +128,7 @@ pub fn a_leader_that_shuts_down_during_a_push_hands_over_the_remaining_work(kind
     assert_eq!(cluster.exit_code(&mut first), Some(0), "{}", first.log.text());
     until_readyz(&cluster, &second, "ok");
     // The new leader does not wait until the Lease expires.
-    assert_takeover_after_last_write_of(&cluster, "first");
+    assert_failover_after_last_write_of(&cluster, "first");
     assert!(second.log.says("this process leads", "clean", &json!(true)), "{}", second.log.text());
     until_settled(&cluster, &second.log);
 }
@@ -153,7 +153,7 @@ pub fn a_leader_that_was_suspended_beyond_its_lease_writes_nothing_when_it_conti
     first.signal(test_bed::Signal::CONT);
     assert_eq!(cluster.exit_code(&mut first), Some(1));
     assert_eq!(cluster.registry_writes(), writes, "{}", first.log.text());
-    assert_takeover_after_last_write_of(&cluster, "first");
+    assert_failover_after_last_write_of(&cluster, "first");
     assert!(first.log.text().contains("error: the controller stopped: the lease"), "{}", first.log.text());
     assert!(!holder(&cluster).is_empty(), "a process does not release a lease that it does not hold");
 }
@@ -176,7 +176,7 @@ pub fn a_leader_that_cannot_renew_its_lease_exits_before_the_standby_starts(kind
     let mut second = cluster.run("second", &idle);
     until_readyz(&cluster, &second, "ok");
     let writes = cluster.registry_writes();
-    assert_takeover_after_last_write_of(&cluster, "first");
+    assert_failover_after_last_write_of(&cluster, "first");
     assert_eq!(cluster.exit_code(&mut first), Some(1));
     let log = first.log.text();
     assert!(log.contains("could not be renewed for 10s"), "{log}");
@@ -244,7 +244,7 @@ fn after_a_long_outage_of_the_api_server_the_leader_has_exited_and_the_standby_t
     assert_eq!(cluster.registry_writes(), before, "there is no leader");
     servers.start_api();
     until_readyz(&cluster, &second, "ok");
-    assert_takeover_after_last_write_of(&cluster, "first");
+    assert_failover_after_last_write_of(&cluster, "first");
     until_settled(&cluster, &second.log);
     assert!(cluster.writes("second") > 0);
 }

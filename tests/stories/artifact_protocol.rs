@@ -185,7 +185,7 @@ fn a_delete_that_arrives_late_does_not_remove_a_chart_pushed_in_the_meantime() {
     });
 }
 
-/// Rule: no cleanup starts within 30 s after a takeover. Otherwise a PUT of the previous controller could
+/// Rule: no cleanup starts within 30 s after a failover. Otherwise a PUT of the previous controller could
 /// arrive after a cleanup that found no tag.
 #[test]
 fn a_late_push_of_the_previous_controller_leaves_no_orphan() {
@@ -200,7 +200,7 @@ fn a_late_push_of_the_previous_controller_leaves_no_orphan() {
     });
 }
 
-/// Rule: no cleanup starts within 30 s after a takeover, and OpenPush for an artifact that was terminating at
+/// Rule: no cleanup starts within 30 s after a failover, and OpenPush for an artifact that was terminating at
 /// that time is answered with Terminating. Otherwise a DELETE of the previous controller could remove the new
 /// chart.
 #[test]
@@ -220,7 +220,7 @@ fn a_late_delete_of_the_previous_controller_does_not_remove_a_new_chart() {
     });
 }
 
-/// Rule: within 30 s after a takeover, OpenPush for a terminating artifact is answered with Terminating even
+/// Rule: within 30 s after a failover, OpenPush for a terminating artifact is answered with Terminating even
 /// if it is bound. Otherwise a job could find the tag intact, and a DELETE of the previous controller would
 /// remove it afterwards.
 #[test]

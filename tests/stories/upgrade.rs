@@ -181,7 +181,7 @@ const SHOP_UPGRADED: [&str; 2] =
     ["edge-1: upgraded bootstrap-shop-app", "edge-2: upgraded bootstrap-shop-app"];
 
 #[test]
-fn the_new_charts_touch_no_workload_and_the_first_change_and_takeover_upgrade_in_place() {
+fn the_new_charts_touch_no_workload_and_the_first_change_and_succession_upgrade_in_place() {
     for_each_fleet(None, |mut fleet| async move {
         assert_eq!(fleet.settle().await, NOTHING);
         fleet.assert_ready([2, 2]);
@@ -219,7 +219,7 @@ fn two_targets_that_share_a_release_but_had_different_predecessors_both_keep_the
 }
 
 #[test]
-fn a_takeover_in_the_first_chart_of_the_new_controller_upgrades_in_place() {
+fn a_succession_in_the_first_chart_of_the_new_controller_upgrades_in_place() {
     for_each_fleet(None, |mut fleet| async move {
         fleet.bind_successor(&TARGETS);
         let is_rebuilt = fleet.objects == Objects::Manifests;

@@ -78,7 +78,7 @@ impl Edge {
     }
 
     /// Lets the Release `next` take over by priority.
-    async fn take_over(&mut self) {
+    async fn bind_successor(&mut self) {
         self.release("next", json!({ "priority": 5 }));
         self.bind("next");
         assert_eq!(self.follow().await, UPGRADED);
@@ -153,9 +153,9 @@ impl Edge {
 }
 
 #[test]
-fn a_takeover_by_priority_its_rollback_and_its_end_upgrade_in_place() {
+fn a_succession_by_priority_its_rollback_and_its_end_upgrade_in_place() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         let [(_, first), (_, second)] = &edge.versions()[..] else { panic!("{:?}", edge.versions()) };
         assert_eq!(edge.install(first), ["refused"]);
         edge.cluster.pin(true);
@@ -171,7 +171,7 @@ fn a_takeover_by_priority_its_rollback_and_its_end_upgrade_in_place() {
 #[test]
 fn two_targets_that_share_a_release_keep_the_chart_names_of_their_own_predecessors() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         let first = std::mem::take(&mut edge.cluster);
         edge.target = "two";
         edge.release("other", json!({}));
@@ -240,7 +240,7 @@ fn another_namespace_is_held_back_until_the_release_was_unbound() {
 #[test]
 fn without_its_tasks_a_target_reads_the_identities_from_the_registry() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         edge.sim.server.fence("controller");
         for task in edge.sim.server.objects("RenderTask").collect::<Vec<_>>() {
             edge.delete(&format!("rendertasks/{}", task["metadata"]["name"].as_str().unwrap())).await;
@@ -287,7 +287,7 @@ fn a_target_from_an_older_backup_continues_the_workloads_of_later_charts() {
 #[test]
 fn a_target_that_is_created_again_continues_the_workloads() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         edge.delete_target().await;
         edge.create_target(&[]);
         assert_eq!(edge.follow().await, NOTHING);
@@ -298,7 +298,7 @@ fn a_target_that_is_created_again_continues_the_workloads() {
 #[test]
 fn without_any_record_the_cluster_refuses_other_names_until_they_are_stated() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         edge.delete_target().await;
         edge.restart();
         edge.create_target(&[]);
@@ -321,7 +321,7 @@ fn without_any_record_the_cluster_refuses_other_names_until_they_are_stated() {
 fn a_renamed_target_continues_the_workloads_whether_the_former_one_exists_or_not() {
     for is_deleted in [false, true] {
         story(move |mut edge| async move {
-            edge.take_over().await;
+            edge.bind_successor().await;
             if is_deleted {
                 edge.delete_target().await;
             }
@@ -346,7 +346,7 @@ fn a_renamed_target_continues_the_workloads_whether_the_former_one_exists_or_not
 #[test]
 fn a_renamed_target_keeps_the_workload_of_a_release_that_is_bound_to_it_later() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         edge.target = "two";
         edge.release("db", json!({ "uniqueName": "db" }));
         edge.bind("db");
@@ -428,7 +428,7 @@ fn wrong_former_names_are_corrected_by_creating_the_target_again() {
 #[test]
 fn the_newest_bootstrap_chart_of_a_deleted_target_is_deleted_last() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         edge.edit("next", json!({ "values": { "more": 1 } })).await;
         assert_eq!(edge.follow().await, UPGRADED);
         let is_broken = Arc::new(Mutex::new(true));
@@ -498,7 +498,7 @@ const FLAT: (&str, &str) = ("team/fleet_", "_f8150abb");
 fn another_path_or_layout_touches_no_workload_and_leaves_no_tags_behind() {
     story(|mut edge| async move {
         // From here on, the name of the release chart does not follow from any repository.
-        edge.take_over().await;
+        edge.bind_successor().await;
         edge.delete("releasebindings/one-web").await;
         let moves = [
             ("/team/charts", "nested", ("team/charts/fleet/", "")),
@@ -523,7 +523,7 @@ fn another_path_or_layout_touches_no_workload_and_leaves_no_tags_behind() {
 #[test]
 fn without_its_tasks_a_target_reads_the_identities_from_a_flat_repository_below_a_path() {
     story(|mut edge| async move {
-        edge.take_over().await;
+        edge.bind_successor().await;
         edge.delete("releasebindings/one-web").await;
         edge.move_to("/team", "flat", FLAT).await;
         assert_eq!(edge.follow().await, NOTHING);

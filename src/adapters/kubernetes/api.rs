@@ -28,7 +28,7 @@ const IN_FLIGHT: usize = 512;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum attempts of a persistent request.
 const TRIES: u32 = 3;
-/// Its delays. If the server asks for more than the longest one, the request is not repeated.
+/// The delays between these attempts. If the server asks for more than the longest one, the request is not repeated.
 const RETRY: Backoff = Backoff { first: Duration::from_millis(500), longest: Duration::from_secs(5) };
 /// Maximum number of objects in one page of a list.
 const PAGE: u32 = 500;

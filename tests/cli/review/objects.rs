@@ -118,6 +118,14 @@ fn an_overlay_changes_its_own_targets_and_a_missing_variant_is_an_error() {
     repository.output("rm", &["-r", "applications/banner/overlays/default"]);
     rendered("--fail-on error")
         .is(2, &["error: Release fleet/banner on fleet/edge-2: ", "no variant \"kiel\""]);
+
+    // The values of the Release win over those from the cluster, so these cannot excuse the error.
+    repository.replace(
+        "fleet/banner.yaml",
+        "  valuesFromTarget:\n    - {from: userdata.site, to: variant}\n",
+        "  values: {variant: bonn}\n  valuesFrom: [{kind: Secret, name: all}]\n  valuesFromTarget:\n",
+    );
+    rendered("--fail-on error").is(2, &["error: Release fleet/banner on ", "no variant \"bonn\""]);
 }
 
 #[test]

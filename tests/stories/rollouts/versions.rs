@@ -175,7 +175,7 @@ fn no_target_takes_a_withdrawn_version_from_a_renamed_release_without_stages() {
 }
 
 #[test]
-fn a_takeover_whose_new_version_fails_returns_to_the_version_before() {
+fn a_succession_whose_new_version_fails_returns_to_the_version_before() {
     on_paused_time(|| async {
         let sim = following(json!({})).await;
         user(&sim).chart("1.1.0", "").await;

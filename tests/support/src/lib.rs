@@ -1,4 +1,4 @@
-//! Helpers for the tests and benchmarks of the controller. This crate is internal.
+//! Helpers for the tests and benchmarks of the controller.
 //!
 //! Servers that do not need the controller are in `test-bed`, so that the tests of a library do not compile it.
 

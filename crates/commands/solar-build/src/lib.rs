@@ -2,7 +2,7 @@
 //!
 //! [`Sources`] lists the files, and [`build`] turns them into ordinary objects and packaged charts. It runs Helm,
 //! kustomize and git, and contacts no registry of its own accord: the caller pushes the charts, and then writes the
-//! objects with [`output`]. This crate is internal, so its items can change with any release.
+//! objects with [`output`].
 
 mod annotations;
 mod built;

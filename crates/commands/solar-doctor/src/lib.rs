@@ -1,6 +1,4 @@
 //! Checks an installation against the production checklist. `doctor` runs all checks, and `plan` those of the objects that it changes.
-//!
-//! This crate is internal, so its items can change with any release.
 
 pub mod agents;
 mod alerts;

@@ -2,8 +2,6 @@
 //!
 //! `solar-fleet` follows the objects, `readers` decides who sees which of them, `grid` and `filter` select from them, and the
 //! other modules print pages. Causes and advice come from `solar-explain`, as for `status` and `trace`.
-//!
-//! This crate is internal, so its items can change with any release.
 
 mod action;
 mod activity;

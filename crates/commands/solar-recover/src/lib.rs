@@ -12,8 +12,6 @@
 //! | `summary`, `held` | the steps that were taken, and the remaining ones |
 //!
 //! Each step follows from stored objects. So a run can be killed at any time, and the next one goes on.
-//!
-//! This crate is internal, so its items can change with any release.
 
 mod decide;
 mod downgrade;

@@ -1,8 +1,7 @@
 //! Renders workloads with the user's Helm, and shows how their objects differ.
 //!
 //! The caller describes each workload that changes on a Target as a [`Job`]. [`review`] asks the caller for their charts,
-//! renders a few of them, and groups the Targets by their differences. This crate contacts no registry and no cluster. It is
-//! internal, so its items can change with any release.
+//! renders a few of them, and groups the Targets by their differences. This crate contacts no registry and no cluster.
 
 mod chart;
 mod claims;

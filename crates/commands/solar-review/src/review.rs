@@ -117,7 +117,7 @@ const LACKS_VALUE: [&str; 8] = [
 
 /// Returns whether Helm may only have failed with this `message` because `valuesFrom` was not read.
 ///
-/// `lacks_variant` says that the Target's own values name a variant that the chart does not have.
+/// `lacks_variant` says that the known values name a variant that the chart does not have.
 fn may_lack_values(message: &str, values_from: &[ValuesReference], lacks_variant: bool) -> bool {
     if message.contains("parse error") {
         return false;
@@ -201,7 +201,7 @@ impl Reviewer<'_> {
                     if may_lack_values(
                         &why,
                         &side.setup.settings.values_from,
-                        chart.lacks_variant(&side.own_values()["variant"]),
+                        chart.lacks_variant(&side.wanted_variant()),
                     ) =>
                 {
                     Err(Gap::Unknown(format!("without the values of valuesFrom, {why}")))

@@ -1,7 +1,7 @@
 //! Carries the charts and images of a Target to a site that has no route to their registries.
 //!
 //! [`export`] writes them to a file, [`import`] pushes that to the site's registry, and a [`Mirror`] lets the cluster pull from
-//! there. This crate is internal, so its items can change with any release.
+//! there.
 
 pub mod certificates;
 pub mod export;

@@ -1,6 +1,4 @@
 //! Sends single requests to an API server, and explains why one has failed. `solar-fleet` reads whole kinds.
-//!
-//! This crate is internal, so its items can change with any release.
 
 pub mod access;
 pub mod account;

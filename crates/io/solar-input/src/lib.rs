@@ -1,6 +1,4 @@
 //! Reads the files and manifests that the user names, in the encodings in which people save them. Also writes whole files.
-//!
-//! This crate is internal, so its items can change with any release.
 
 pub mod filters;
 mod repeated;

@@ -1,6 +1,4 @@
 //! Access to registries with the user's credentials, and parallel transfers.
-//!
-//! This crate is internal, so its items can change with any release.
 
 mod login;
 

@@ -1,6 +1,4 @@
 //! What commands print for people, and the signals that stop them.
-//!
-//! This crate is internal, so its items can change with any release.
 
 pub mod interruption;
 pub mod markdown;

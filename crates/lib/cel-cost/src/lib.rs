@@ -1,5 +1,5 @@
 //! Limits for CEL rules. They are estimated from the source, because the parser and the evaluator are recursive and
-//! cannot be interrupted. This crate is internal, so its items can change with any release.
+//! cannot be interrupted.
 
 use serde_json::Value;
 

@@ -24,7 +24,7 @@ spec:
             runbook: solar-controller docs troubleshoot#no-controller-is-running
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#no-controller-is-running
 
-        # A takeover needs --lease-duration, 15 s by default.
+        # A failover needs --lease-duration, 15 s by default.
         - alert: SolarNoLeader
           expr: max by (namespace, job) (solar_leader) == 0
           for: 5m

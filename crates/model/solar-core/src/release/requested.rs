@@ -43,7 +43,7 @@ pub fn as_requested(
     if state.phase == RolloutPhase::Staged && roster.has_outdated(&state.stable) {
         (state.stable, state.unproven) = (String::new(), false);
     }
-    if let Some(stages) = rollout.stages.as_ref().ok().filter(|_| roster.takes_over()) {
+    if let Some(stages) = rollout.stages.as_ref().ok().filter(|_| roster.is_successor()) {
         state.unproven &= !is_established(cache, release, &state, now);
         rollout::stage_succession(&mut state, stages, now);
     }

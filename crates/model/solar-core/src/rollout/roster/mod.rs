@@ -144,7 +144,7 @@ impl Roster {
     }
 
     /// Returns whether the first revision would replace a running workload.
-    pub fn takes_over(&self) -> bool {
+    pub fn is_successor(&self) -> bool {
         self.successions > 0
     }
 

@@ -15,7 +15,7 @@ pub(super) fn delay(facts: &Facts<'_>, bound: &mut [Bound<'_>], timers: &mut Tim
         let (Some(successor), Some(last)) = (bound[position].accepted(), bound[position].last) else {
             continue;
         };
-        if !(takes_over_unbound(facts, successor, last) && has_waited(facts, successor, last)) {
+        if !(succeeds_unbound(facts, successor, last) && has_waited(facts, successor, last)) {
             continue;
         }
         // The delay also runs while the successor is held for another cause.
@@ -27,7 +27,7 @@ pub(super) fn delay(facts: &Facts<'_>, bound: &mut [Bound<'_>], timers: &mut Tim
 }
 
 /// Returns whether `last` is the running workload of another Release, which has no binding.
-fn takes_over_unbound(facts: &Facts<'_>, successor: &AcceptedRelease<'_>, last: &InstalledRelease) -> bool {
+fn succeeds_unbound(facts: &Facts<'_>, successor: &AcceptedRelease<'_>, last: &InstalledRelease) -> bool {
     *last.repository != facts.path(successor.release)
         && last.presence() == Presence::Running
         && facts.unaccepted_of(last).is_none()
