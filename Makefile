@@ -37,8 +37,9 @@ check: lint test ## Lint, and run the quick tier
 test-simulated: ## Run the simulated tier: the whole controller in virtual time, and the known seeds
 	@$(TIER) --tests -- $(or $(ONLY),simulated::)
 
+# GOGC saves the real servers most of their garbage collections.
 test-system: ## Run the system tier: processes and real servers; without `make tools`, many tests are skipped
-	@status=0; RUST_TEST_THREADS=$(or $(RUST_TEST_THREADS),2) $(TIER) --tests -- $(or $(ONLY),system::) || status=$$?; \
+	@status=0; GOGC=$(or $(GOGC),400) RUST_TEST_THREADS=$(or $(RUST_TEST_THREADS),4) $(TIER) --tests -- $(or $(ONLY),system::) || status=$$?; \
 		tests/tools/vectors.sh; tests/tools/build.sh missing || [ $$status != 0 ] || status=1; exit $$status
 
 test-all: test-build ## Run all three tiers, or with ONLY=TEXT the tests of any tier that have it in their names

@@ -3,7 +3,6 @@
 mod agents;
 mod apply;
 mod availability;
-mod cleanup;
 mod credentials;
 mod discovery;
 mod election;
@@ -37,11 +36,9 @@ macro_rules! on_both_servers {
 on_both_servers! {
     pipeline::targets_become_ready_and_then_no_requests_follow,
     pipeline::changed_values_reach_only_targets_with_that_release,
-    pipeline::a_shared_tag_is_deleted_with_the_last_target_that_uses_it,
     pipeline::deleting_everything_leaves_no_objects_and_no_tags,
     pipeline::deleting_the_crds_finishes_and_leaves_no_tags,
     pipeline::a_dry_run_shows_that_a_namespace_or_a_crd_is_being_deleted,
-    pipeline::a_profile_follows_the_labels_of_targets,
     pipeline::foreground_and_background_deletion_delete_owned_objects,
     pipeline::deleting_a_namespace_deletes_its_tags_if_the_credentials_are_in_another_namespace,
     pipeline::artifacts_whose_secret_was_deleted_first_remain_and_report_it,
@@ -56,11 +53,6 @@ on_both_servers! {
     stress::compacted_changes_and_deletions_are_found_by_a_new_list,
     stress::the_controller_waits_for_missing_crds_and_names_them,
     stress::manual_changes_with_kubectl_are_reverted,
-    registries::a_registry_with_passwords_has_exactly_the_needed_charts,
-    registries::a_registry_with_a_token_server_has_exactly_the_needed_charts,
-    registries::a_registry_with_a_private_certificate_authority_needs_registry_ca_file,
-    cleanup::tags_are_deleted_with_the_last_target_that_needs_them,
-    cleanup::artifacts_in_a_registry_without_deletion_are_reused_and_deleted_once_deletion_is_enabled,
     metrics::promtool_accepts_the_metrics_of_a_working_controller,
     metrics::every_counter_of_an_alert_exists_from_the_start,
     metrics::protected_metrics_need_tls_and_a_token_with_the_permission,

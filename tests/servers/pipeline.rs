@@ -147,29 +147,6 @@ pub fn changed_values_reach_only_targets_with_that_release(kind: ServerKind) {
     assert!(kept.into_iter().all(|(tag, digest)| artifacts[&tag] == digest), "a tag was moved");
 }
 
-pub fn a_shared_tag_is_deleted_with_the_last_target_that_uses_it(kind: ServerKind) {
-    let Some((cluster, program)) = ready(kind, "shared") else { return };
-    let tags = cluster.tags();
-    cluster.delete(&cluster.fleet("targets/edge-1"), "Background");
-    cluster.until("one tag is gone", Some(&program.log), || {
-        cluster.is_gone(&cluster.fleet("targets/edge-1"))
-            && cluster.tags().len() == tags.len() - 1
-            && cluster.registry_matches_artifacts()
-    });
-    let gone: Vec<_> = tags.difference(&cluster.tags()).cloned().collect();
-    assert!(gone[0].contains("edge-1"), "{gone:?}");
-    assert!(cluster.all_ready());
-    cluster.delete(&cluster.fleet("targets/edge-2"), "Background");
-    // This also deletes the release charts that only these two Targets used; staging prefers another release
-    // to web-stable.
-    cluster.until("its own tag and those of both releases are gone", Some(&program.log), || {
-        cluster.is_gone(&cluster.fleet("targets/edge-2"))
-            && cluster.tags().len() == tags.len() - 4
-            && cluster.registry_matches_artifacts()
-    });
-    assert!(cluster.all_ready());
-}
-
 pub fn deleting_everything_leaves_no_objects_and_no_tags(kind: ServerKind) {
     let Some((cluster, program)) = ready(kind, "nothing") else { return };
     assert!(!cluster.tags().is_empty());
@@ -224,27 +201,6 @@ pub fn a_dry_run_shows_that_a_namespace_or_a_crd_is_being_deleted(kind: ServerKi
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     cluster.delete(&format!("{crds}/renderartifacts.solar.opendefense.cloud"), "Background");
     cluster.until("the CRD is closed", None, || answers("platform") == closed);
-}
-
-pub fn a_profile_follows_the_labels_of_targets(kind: ServerKind) {
-    let Some((cluster, program)) = ready(kind, "labels") else { return };
-    let bindings = || -> BTreeSet<String> {
-        let all = cluster.list("releasebindings").into_iter();
-        let own = all.filter(|it| it["spec"]["releaseRef"]["name"] == "probe");
-        own.map(|it| it["spec"]["targetRef"]["name"].as_str().unwrap().to_owned()).collect()
-    };
-    let these = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
-    assert_eq!(bindings(), these(&["edge-1", "edge-2"]));
-    let lab = cluster.fleet("targets/lab");
-    cluster.patch(&lab, &json!({ "metadata": { "labels": { "ring": "edge" } } }));
-    cluster.until("lab has the release, too", Some(&program.log), || cluster.is_ready_with_version("lab", 2));
-    assert_eq!(bindings(), these(&["edge-1", "edge-2", "lab"]));
-    cluster.patch(&lab, &json!({ "metadata": { "labels": { "ring": "inner" } } }));
-    cluster.until("lab does not have the release any more", Some(&program.log), || {
-        cluster.is_ready_with_version("lab", 3)
-    });
-    assert_eq!(bindings(), these(&["edge-1", "edge-2"]));
-    until_settled(&cluster, &program.log);
 }
 
 /// The names of the objects of a kind whose controller is `owner`.

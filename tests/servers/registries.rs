@@ -1,5 +1,5 @@
 //! `run` with registries as users have them: distribution 2.8 and 3 with passwords or tokens, with TLS and a
-//! private certificate authority, or with deletion disabled.
+//! private certificate authority, or with deletion disabled. The kind of API server makes no difference here.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,7 +34,7 @@ fn digest(
 
 /// `repository:tag` of every tag that a registry lists and can resolve. When two tags of a repository are
 /// deleted at the same time, distribution 2.8 may continue to list one of them.
-pub fn listed(
+fn listed(
     cluster: &TestCluster,
     registry: &Registry,
     client: &RegistryClient,
@@ -67,7 +67,6 @@ struct Setup {
 impl Setup {
     /// Returns `None` if a binary is missing.
     fn new(
-        kind: ServerKind,
         case: &str,
         generation: Generation,
         authority: Option<Authority>,
@@ -78,7 +77,8 @@ impl Setup {
             None => builder,
         };
         let registry = builder.start()?;
-        let mut cluster = TestCluster::new(kind, &format!("{case}-{generation:?}").to_lowercase())?;
+        let mut cluster =
+            TestCluster::new(ServerKind::Embedded, &format!("{case}-{generation:?}").to_lowercase())?;
         let host = if authority.is_some() { registry.named_host() } else { registry.host() };
         cluster.registry.clone_from(&host);
         rustls::crypto::ring::default_provider().install_default().ok();
@@ -183,15 +183,17 @@ impl Setup {
     }
 }
 
-pub fn a_registry_with_passwords_has_exactly_the_needed_charts(kind: ServerKind) {
+#[test]
+fn a_registry_with_passwords_has_exactly_the_needed_charts() {
     for generation in Generation::ALL {
         let builder = Registry::builder(generation).htpasswd(EXAMPLE_USERS);
-        let Some(setup) = Setup::new(kind, "passwords", generation, None, builder) else { continue };
+        let Some(setup) = Setup::new("passwords", generation, None, builder) else { continue };
         setup.run_lifecycle();
     }
 }
 
-pub fn a_registry_with_a_token_server_has_exactly_the_needed_charts(kind: ServerKind) {
+#[test]
+fn a_registry_with_a_token_server_has_exactly_the_needed_charts() {
     let authority = Authority::new(&test_bed::folder("tokens"));
     for generation in Generation::ALL {
         let runtime =
@@ -199,7 +201,7 @@ pub fn a_registry_with_a_token_server_has_exactly_the_needed_charts(kind: Server
         let mut servers = JoinSet::new();
         let (tokens, realm) = runtime.block_on(Tokens::serve(&authority, "solar:solar-dev", &mut servers));
         let builder = Registry::builder(generation).tokens(&realm, SERVICE, ISSUER, &authority.certificate);
-        let Some(setup) = Setup::new(kind, "tokens", generation, None, builder) else { continue };
+        let Some(setup) = Setup::new("tokens", generation, None, builder) else { continue };
         setup.run_lifecycle();
         let asked = tokens.asked();
         assert!(asked.iter().any(|scope| scope.contains("delete")), "{asked:?}");
@@ -208,11 +210,12 @@ pub fn a_registry_with_a_token_server_has_exactly_the_needed_charts(kind: Server
     }
 }
 
-pub fn a_registry_with_a_private_certificate_authority_needs_registry_ca_file(kind: ServerKind) {
+#[test]
+fn a_registry_with_a_private_certificate_authority_needs_registry_ca_file() {
     for generation in Generation::ALL {
         let authority = Authority::new(&test_bed::folder("authority"));
         let builder = Registry::builder(generation).htpasswd(EXAMPLE_USERS);
-        let Some(setup) = Setup::new(kind, "authority", generation, Some(authority), builder) else {
+        let Some(setup) = Setup::new("authority", generation, Some(authority), builder) else {
             continue;
         };
         setup.install();
@@ -236,7 +239,7 @@ pub fn a_registry_with_a_private_certificate_authority_needs_registry_ca_file(ki
 /// Every 19th request fails, which is rare enough for short backoffs.
 fn behind_a_proxy(generation: Generation) {
     let builder = Registry::builder(generation).htpasswd(EXAMPLE_USERS);
-    let Some(mut setup) = Setup::new(ServerKind::Embedded, "proxied", generation, None, builder) else {
+    let Some(mut setup) = Setup::new("proxied", generation, None, builder) else {
         return;
     };
     let proxy = setup.cluster.runtime.block_on(Proxy::start(&setup.registry));
@@ -261,7 +264,7 @@ fn distribution_3_behind_a_faulty_proxy_has_exactly_the_needed_charts() {
 fn a_cleanup_in_a_registry_without_deletion_is_reported_and_succeeds_once_deletion_is_enabled() {
     for generation in Generation::ALL {
         let builder = Registry::builder(generation).htpasswd(EXAMPLE_USERS).without_deletion();
-        let Some(setup) = Setup::new(ServerKind::Embedded, "keeps", generation, None, builder) else {
+        let Some(setup) = Setup::new("keeps", generation, None, builder) else {
             continue;
         };
         let (cluster, program) = (&setup.cluster, setup.run());

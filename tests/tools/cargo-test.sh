@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs `cargo test` with the given arguments, and counts a test that lacks its program as skipped. Prints the 10 slowest
+# Runs `cargo test` with the given arguments, and counts a test that lacks its program as skipped. Prints the 30 slowest
 # tests, the failed ones and the totals at the end.
 #
 # LOG   a file that keeps the whole output, with the time of each passed test
@@ -29,10 +29,10 @@ CARGO_TERM_QUIET=true ${CARGO:-cargo} --config "target.'cfg(all())'.runner=['$to
 status=${PIPESTATUS[0]}
 
 echo
-echo "The 10 slowest tests, in seconds:"
+echo "The 30 slowest tests, in seconds:"
 awk '$1 == "Running" { package = $4 }
      $1 == "test" && $NF ~ /^<[0-9.]+s>$/ { time = $NF; gsub(/[<>s]/, "", time); print time, package ": " $2 }' "$LOG" |
-    sort -rn | sed -n 1,10p
+    sort -rn | sed -n 1,30p
 echo
 [ "$status" = 0 ] || "$tools/failures.sh" "$LOG"
 sed -n 's/^test result: [a-zA-Z]*\. //p' "$LOG" |

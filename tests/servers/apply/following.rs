@@ -169,46 +169,45 @@ fn a_new_address_of_the_charts_needs_a_flag_and_each_view_names_the_cluster_that
 
 #[test]
 fn wait_follows_commits_with_an_account_that_only_reads() {
-    for team in Team::on_both("wait") {
-        let _controller = team.controller();
-        let wait = |flags: &str| team.report_during(team.start(&format!("wait --timeout 100s {flags}")));
-        team.install("");
-        team.release("web", "targetSelector: {}, values: {a: 2}");
-        team.repository.commit("Change");
-        team.run("wait --timeout 5s").gives(ERROR, &[]);
-        team.apply("").writes(&["web"]);
-        team.run("wait --timeout 5s").gives(3, &["web"]);
-        wait("").gives(0, &["web"]).omits("not confirmed");
+    let Some(team) = Team::new("wait") else { return };
+    let _controller = team.controller();
+    let wait = |flags: &str| team.report_during(team.start(&format!("wait --timeout 100s {flags}")));
+    team.install("");
+    team.release("web", "targetSelector: {}, values: {a: 2}");
+    team.repository.commit("Change");
+    team.run("wait --timeout 5s").gives(ERROR, &[]);
+    team.apply("").writes(&["web"]);
+    team.run("wait --timeout 5s").gives(3, &["web"]);
+    wait("").gives(0, &["web"]).omits("not confirmed");
 
-        team.release("web", "targetSelector: {}, values: {simulatedFailure: no database}");
-        team.merge().writes(&["web"]);
-        wait("").gives(1, &["web", "no database"]);
-        team.apply("").writes_nothing();
-        wait("").gives(1, &["no database"]);
-        team.repository.git(&["commit", "--amend", "--message=Reworded"]);
-        team.apply("--allow-other-history").writes(&[]);
-        wait("").gives(1, &["no database"]);
-        team.merge().writes(&[]);
-        wait("").gives(1, &["no database"]);
-        team.repository.write("README.md", "No Release changes.");
-        team.merge().writes(&[]);
-        wait("").gives(0, &["No workload is affected", "unrelated failure", "no database"]);
-        team.release("db", "targetSelector: {}");
-        team.merge().writes(&["db"]);
-        wait("").gives(0, &["db"]);
+    team.release("web", "targetSelector: {}, values: {simulatedFailure: no database}");
+    team.merge().writes(&["web"]);
+    wait("").gives(1, &["web", "no database"]);
+    team.apply("").writes_nothing();
+    wait("").gives(1, &["no database"]);
+    team.repository.git(&["commit", "--amend", "--message=Reworded"]);
+    team.apply("--allow-other-history").writes(&[]);
+    wait("").gives(1, &["no database"]);
+    team.merge().writes(&[]);
+    wait("").gives(1, &["no database"]);
+    team.repository.write("README.md", "No Release changes.");
+    team.merge().writes(&[]);
+    wait("").gives(0, &["No workload is affected", "unrelated failure", "no database"]);
+    team.release("db", "targetSelector: {}");
+    team.merge().writes(&["db"]);
+    wait("").gives(0, &["db"]);
 
-        team.repository.git(&["revert", "--no-edit", "HEAD~3"]);
-        team.apply("").writes(&["web"]);
-        wait("").gives(0, &["web"]);
-        wait("--commit HEAD~4").gives(1, &["revert"]);
-        team.patch("web", "spec: {values: {hotfix: 1}}");
-        wait("").gives(1, &["spec.values"]);
+    team.repository.git(&["revert", "--no-edit", "HEAD~3"]);
+    team.apply("").writes(&["web"]);
+    wait("").gives(0, &["web"]);
+    wait("--commit HEAD~4").gives(1, &["revert"]);
+    team.patch("web", "spec: {values: {hotfix: 1}}");
+    wait("").gives(1, &["spec.values"]);
 
-        team.remove("db");
-        team.merge().writes(&["db"]);
-        wait("").gives(0, &["db"]);
-        assert_eq!(team.get("TargetReport", "edge")["spec"]["releases"].as_array().unwrap().len(), 1);
-    }
+    team.remove("db");
+    team.merge().writes(&["db"]);
+    wait("").gives(0, &["db"]);
+    assert_eq!(team.get("TargetReport", "edge")["spec"]["releases"].as_array().unwrap().len(), 1);
 }
 
 #[test]

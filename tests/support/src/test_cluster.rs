@@ -528,7 +528,7 @@ impl TestCluster {
 
     /// Waits until `level` holds.
     pub fn until(&self, what: &str, log: Option<&Log>, mut level: impl FnMut() -> bool) {
-        let deadline = Instant::now() + PATIENCE;
+        let began = Instant::now();
         while !level() {
             let log = || log.map(Log::text).unwrap_or_default();
             if let Api::Real(api_server) = &self.api {
@@ -536,12 +536,12 @@ impl TestCluster {
                 assert!(controllers.is_running(), "kube-controller-manager has ended: {}", controllers.log());
             }
             assert!(
-                Instant::now() < deadline,
+                began.elapsed() < PATIENCE,
                 "timed out waiting until {what}\n{}\n{}",
                 log(),
                 self.describe()
             );
-            self.pause(Duration::from_millis(50));
+            self.pause(test_bed::poll_interval(began.elapsed()));
         }
     }
 

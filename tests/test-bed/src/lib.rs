@@ -36,7 +36,7 @@ pub use cluster::{ADMIN, Builder, Cluster};
 pub use guardian::folder;
 pub use kubelet::{Behaviour, Kubelet};
 pub use pki::{Authority, Identity, Signer};
-pub use process::{DEADLINE, Guarded, Process, free_port, signal, wait_until};
+pub use process::{DEADLINE, Guarded, Process, free_port, poll_interval, signal, wait_until};
 pub use registry::{EXAMPLE_USERS, Generation, Registry, RegistryBuilder};
 pub use rustix::process::Signal;
 pub use tools::{PROGRAMS, crds_of_flux, optional_tool, shared, tool};

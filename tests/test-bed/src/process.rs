@@ -39,6 +39,11 @@ fn send(pid: u32, signal: Signal) -> rustix::io::Result<()> {
     Ok(())
 }
 
+/// Returns the pause between two polls after `waited`. It grows, so that a long wait leaves the CPU to the other tests.
+pub fn poll_interval(waited: Duration) -> Duration {
+    (waited / 8).clamp(Duration::from_millis(20), Duration::from_millis(300))
+}
+
 /// Polls until `reached` returns `true`.
 ///
 /// # Errors
@@ -49,7 +54,7 @@ pub fn wait_until(what: &str, mut reached: impl FnMut() -> bool) -> Result<(), S
         if began.elapsed() > DEADLINE {
             return Err(format!("not within {} s: {what}", DEADLINE.as_secs()));
         }
-        thread::sleep(Duration::from_millis(20));
+        thread::sleep(poll_interval(began.elapsed()));
     }
     Ok(())
 }

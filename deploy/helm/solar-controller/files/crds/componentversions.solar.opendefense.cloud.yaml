@@ -232,8 +232,8 @@ spec:
                 type: string
               missingDescriptor:
                 description: >-
-                  The descriptor that is missing, as host, repository and digest. The grace period
-                  starts again for another one.
+                  The descriptor that is missing, as host, repository and digest. The grace
+                  period starts again for another one.
                 nullable: true
                 type: string
               observedGeneration:
