@@ -1,6 +1,6 @@
 //! The actor of a RenderArtifact: the lock on one tag.
 //!
-//! It is the only writer of its artifact and of the artifact's bindings, apart from the mark of a second writer. It first serves
+//! It is the only writer of its artifact and of the artifact's bindings, apart from the mark that records a second writer. It first serves
 //! requests in order, and then takes the steps that the core plans. Checks and cleanups of the tag run in background tasks, so
 //! that a slow registry does not block a reconcile.
 

@@ -1,4 +1,4 @@
-//! The bootstrap versions of a Target: those that look-ups have found in the registry, and the one that it has assigned last.
+//! The bootstrap versions of a Target: the results of look-ups in the registry, and the last assigned version.
 
 use std::sync::Arc;
 use std::time::Duration;
