@@ -18,7 +18,8 @@ const IMAGE: &str = "--image example.com/solar-controller:1";
 const LOGINS: &str = "--registry-config ../push.json --pull-config ../pull.json";
 const GITHUB: &str = "--ci github --pipeline-image example.com/fleet-tools:1";
 /// Lists everything that `init` could write, with its version.
-const STATE: &str = "kubectl get namespaces,crds,secrets,serviceaccounts,roles,rolebindings,deployments -A \
+const STATE: &str = "kubectl get namespaces,crds,secrets,serviceaccounts,roles,rolebindings,deployments,\
+    validatingadmissionpolicies,validatingadmissionpolicybindings -A \
     -o custom-columns=:.kind,:.metadata.name,:.metadata.resourceVersion | grep -E 'solar|fleet|charts|signing'; \
     find . ../secrets -name .git -prune -o -printf '%p %i %s\\n' | sort";
 
@@ -160,7 +161,7 @@ fn bad_input_and_a_dry_run_change_nothing() {
     for (flags, part) in [
         (
             format!("{IMAGE} {LOGINS} --kubeconfig {guest}"),
-            "lacks rights to set up the fleet: get customresourcedefinitions",
+            "lacks rights to set up the fleet: create, get, list validatingadmissionpolicies",
         ),
         (LOGINS.to_owned(), "name its image with --image"),
         (format!("{IMAGE} --pull-config ../pull.json"), "Pass credentials with --registry-config"),
@@ -301,4 +302,74 @@ fn an_open_registry_and_the_crds_of_kubectl_need_no_further_step() {
     );
     user.says("kubectl get registry charts -n team -o yaml", &["plainHTTP: true", "name: signing"]);
     user.run("kubectl wait registry/charts -n team --for=condition=Ready --timeout 100s");
+}
+
+#[test]
+fn a_new_release_needs_a_rollout_unless_it_comes_from_apply_or_build() {
+    let Some(user) = Registry::builder(Generation::Three).start().and_then(User::new) else { return };
+    let init = format!("{INIT} {IMAGE}");
+    let write = |name: &str, annotations: Value, rollout: Value| {
+        let mut release = json!({
+            "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": "Release",
+            "metadata": { "name": name, "annotations": annotations },
+            "spec": { "chart": { "url": "oci://registry.example.com/web", "version": "1.0.0" } },
+        });
+        if !rollout.is_null() {
+            release["spec"]["rollout"] = rollout;
+        }
+        fs::write(user.home.join(format!("{name}.json")), release.to_string()).unwrap();
+    };
+    write("bare", json!({}), Value::Null);
+    write("noted", json!({ "example.com/applied": "yes" }), Value::Null);
+    write("built", json!({ "solar.opendefense.cloud/source-commit": "c0ffee" }), Value::Null);
+    write("staged", json!({}), json!({ "stages": [{ "name": "all" }] }));
+    let create = |name: &str, namespace: &str| {
+        format!("kubectl create -f ../{name}.json -n {namespace} --dry-run=server")
+    };
+    let remedy = |namespace: &str| {
+        format!("kubectl delete validatingadmissionpolicybinding solar-new-releases-{namespace}")
+    };
+    // The API server loads policies and bindings in the background.
+    let until_refused = |namespace: &str| {
+        wait_until("a refusal", || user.attempt(&create("bare", namespace)).1.contains(&remedy(namespace)))
+            .unwrap();
+    };
+
+    user.run(&init);
+    until_refused("fleet");
+    for line in [create("noted", "fleet"), "kubectl apply --server-side -f ../bare.json -n fleet".to_owned()]
+    {
+        let (code, said) = user.attempt(&line);
+        assert!(code == Some(1) && said.contains("Use `solar-controller apply`"), "{line}: {said}");
+    }
+    for (name, namespace) in [("built", "fleet"), ("staged", "fleet"), ("bare", "default")] {
+        user.run(&create(name, namespace));
+    }
+
+    // Outside a checkout, `apply` knows no commit. It checks the Release of the new namespace in `fleet`.
+    let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "shop" } });
+    fs::write(user.home.join("namespace.json"), namespace.to_string()).unwrap();
+    let mut elsewhere: Value = serde_json::from_str(&user.read("bare.json")).unwrap();
+    elsewhere["metadata"]["namespace"] = "shop".into();
+    fs::write(user.home.join("elsewhere.json"), elsewhere.to_string()).unwrap();
+    user.run("cd .. && solar-controller apply -f noted.json -f namespace.json -f elsewhere.json -n fleet --name other");
+    user.run("kubectl annotate release noted -n fleet solar.opendefense.cloud/applied-");
+
+    // A second fleet has its own policy. Its name would be a number in YAML.
+    user.run(&format!(
+        "git init --quiet ../second && cd ../second && {init} -n 2 --secrets-dir ../secrets-2"
+    ));
+    until_refused("2");
+    user.run(&remedy("fleet"));
+    wait_until("the policy is off", || user.attempt(&create("bare", "fleet")).0 == Some(0)).unwrap();
+    until_refused("2");
+
+    user.run("kubectl delete validatingadmissionpolicy solar-new-releases-fleet");
+    user.changes_nothing(
+        &format!("{init} --dry-run"),
+        0,
+        "Would create ValidatingAdmissionPolicyBinding solar-new-releases-fleet.",
+    );
+    user.says(&init, &["Created ValidatingAdmissionPolicy solar-new-releases-fleet."]);
+    until_refused("fleet");
 }

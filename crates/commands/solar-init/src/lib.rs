@@ -12,6 +12,7 @@ mod helm;
 mod image;
 mod key;
 mod logins;
+mod policy;
 mod private;
 mod registry;
 mod remaining;

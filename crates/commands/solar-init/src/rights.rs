@@ -11,6 +11,8 @@ use crate::cluster::Cluster;
 use crate::helm;
 
 const RBAC: &str = "rbac.authorization.k8s.io";
+const ADMISSION: &str = "admissionregistration.k8s.io";
+const POLICIES: [&str; 2] = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
 /// The most resources that a message names.
 const MAX_NAMED: usize = 8;
 
@@ -42,6 +44,7 @@ pub(crate) fn for_fleet(namespace: &str, accounts: &[Value]) -> Vec<Right> {
     let mut all = [
         rights("", "apps", &["deployments"], &["list"]),
         rights("", "apiextensions.k8s.io", &["customresourcedefinitions"], &["get"]),
+        rights("", ADMISSION, &POLICIES, &["get", "list", "create"]),
         rights(namespace, "", &["namespaces"], &["get"]),
         rights(namespace, "", &["secrets", "serviceaccounts"], &["get", "create"]),
         rights(namespace, RBAC, &["roles", "rolebindings"], &["get", "create"]),
@@ -62,11 +65,10 @@ pub(crate) fn for_namespace() -> Vec<Right> {
 
 /// Returns the rights that Helm needs for the chart.
 pub(crate) fn for_installation() -> Vec<Right> {
-    let policies = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"];
     [
         for_namespace(),
         rights("", "apiextensions.k8s.io", &["customresourcedefinitions"], &["create", "patch"]),
-        rights("", "admissionregistration.k8s.io", &policies, &["create"]),
+        rights("", ADMISSION, &POLICIES, &["create"]),
         rights("", RBAC, &["clusterroles"], &["create", "escalate", "bind"]),
         rights("", RBAC, &["clusterrolebindings"], &["create"]),
         rights(helm::NAMESPACE, RBAC, &["roles", "rolebindings"], &["create"]),

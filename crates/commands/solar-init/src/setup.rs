@@ -20,7 +20,7 @@ use crate::key::{self, Entries, Source};
 use crate::logins::{Login, Trial};
 use crate::private::{Private, REGISTRY_CONFIG};
 use crate::registry::{self, Settings};
-use crate::{CREATE, Job, remaining, rights, say};
+use crate::{CREATE, Job, policy, remaining, rights, say};
 
 const DOCKER_CONFIG: (&str, &str) = ("kubernetes.io/dockerconfigjson", ".dockerconfigjson");
 
@@ -35,6 +35,7 @@ pub struct Setup<'a> {
     push: Login,
     pull: Option<Login>,
     key: Option<Source>,
+    policy: Vec<Value>,
     accounts: Vec<Value>,
     files: Vec<WantedFile>,
 }
@@ -119,10 +120,24 @@ impl<'a> Setup<'a> {
             let key = find_key(job, &registry).await?;
             Ok((registry, key))
         })?;
+        let policy = runtime.block_on(policy::objects(cluster, namespace))?;
         let files = wanted_files(job, &checkout, &contents, &registry, &branch)?;
         let controller = Controller::find(job)?;
         let (push, pull) = try_logins(job, &registry.settings)?;
-        Ok(Self { job, checkout, private, branch, controller, registry, push, pull, key, accounts, files })
+        Ok(Self {
+            job,
+            checkout,
+            private,
+            branch,
+            controller,
+            registry,
+            push,
+            pull,
+            key,
+            policy,
+            accounts,
+            files,
+        })
     }
 
     /// Creates the missing objects and files, and prints each step. `apply` stores the objects of a file as members of the pipeline's set.
@@ -193,7 +208,7 @@ impl<'a> Setup<'a> {
         if let (Some(name), Some(Source::Restored(_) | Source::New)) = (&settings.signing, &self.key) {
             self.create_secret(name, "Opaque", &keys).await?;
         }
-        for object in &self.accounts {
+        for object in self.policy.iter().chain(&self.accounts) {
             self.create(object).await?;
         }
         Ok(keys)
