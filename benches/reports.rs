@@ -1,7 +1,8 @@
 //! The cost of reports: the memory and the writes of `run` for a fleet before and after it
 //! reports, the memory of an agent with 200 Releases, 5,000 Deployments and 5,000 Pods, its reports while Pods come, go and
 //! crash, and the cost of stages and of `plan`.
-//! An argument sets the number of Targets; 0 only measures the agent. Asserts nothing.
+//! An argument sets the number of Targets; 0 only measures the agent. `edits` only compares edits of Targets with a change of the
+//! Release. Asserts nothing.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_precision_loss,
@@ -27,8 +28,12 @@ const RELEASES: [&str; 3] = ["one", "two", "three"];
 const IDLE_TIME: Duration = Duration::from_secs(20);
 
 fn main() {
+    let targets = std::env::args().find_map(|argument| argument.parse().ok());
+    if std::env::args().any(|it| it == "edits") {
+        return edits(targets.unwrap_or(1_000));
+    }
     agent();
-    match std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(10_000) {
+    match targets.unwrap_or(10_000) {
         0 => {}
         targets => fleet(targets),
     }
@@ -241,6 +246,83 @@ fn fleet(targets: usize) {
     plan(&cluster);
     stages(&cluster, &program, all);
     soaks(&cluster, &program, all);
+}
+
+/// Measures three Releases in five stages, of which one takes values from its Targets. The gate needs no reports.
+fn edits(targets: usize) {
+    let cluster = TestCluster::new(ServerKind::Embedded, "edits").unwrap();
+    let (server, path) = (cluster.embedded_server().unwrap(), cluster.fleet("releases/one"));
+    cluster.install_examples_of(|kind| !matches!(kind, "Target" | "Release" | "ReleaseBinding" | "Profile"));
+    let ring = |ring: usize| json!({ "matchLabels": { "ring": ring.to_string() } });
+    let stages: Vec<_> =
+        (0..5).map(|at| json!({ "name": format!("s{at}"), "targetSelector": ring(at) })).collect();
+    for name in RELEASES {
+        let key = if name == "one" { "proxy" } else { "host" };
+        let spec = json!({
+            "componentVersionRef": { "name": "podinfo-6.7.0" }, "uniqueName": name, "targetSelector": {},
+            "overrides": [{ "targetSelector": ring(0), "values": { "small": true } }],
+            "valuesFromTarget": [{ "from": format!("userdata.{key}"), "to": key }],
+            "rollout": { "gate": "Rendered", "stages": stages },
+        });
+        server.install(object(&cluster, "Release", name, spec)).unwrap();
+    }
+    let names: Vec<_> = (0..targets).map(|number| format!("target-{number}")).collect();
+    for (number, name) in names.iter().enumerate() {
+        let registry = json!({ "name": "charts", "namespace": cluster.namespace("platform") });
+        let spec = json!({ "renderRegistryRef": registry, "userdata": { "host": name, "proxy": "old" } });
+        let mut target = object(&cluster, "Target", name, spec);
+        target["metadata"]["labels"] = ring(number % 5)["matchLabels"].take();
+        server.install(target).unwrap();
+    }
+    let program = cluster.run(
+        "run",
+        &["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3", "--removal-delay=1s"],
+    );
+    let all = targets as f64;
+    while metric(&program, "solar_targets{", "ready=\"True\"") < all {
+        cluster.pause(Duration::from_secs(1));
+    }
+    cluster.pause(IDLE_TIME);
+    let stable = || cluster.get(&path).unwrap()["status"]["rollout"]["stable"].take();
+    let counts = || {
+        let writes =
+            ["create", "patch", "delete"].map(|verb| metric(&program, "solar_api_requests_total", verb));
+        (
+            writes.iter().sum::<f64>(),
+            metric(&program, "solar_oci_requests_total", "push_manifest"),
+            server.count("ReleaseRevision"),
+        )
+    };
+    let measure = |what: &str, is_revision: bool, change: &dyn Fn()| {
+        let (before, old, began) = (counts(), stable(), Instant::now());
+        change();
+        while is_revision && stable() == old {
+            cluster.pause(Duration::from_millis(50));
+        }
+        let time = began.elapsed();
+        cluster.pause(IDLE_TIME);
+        let (after, peak) = (counts(), memory(program.id(), "VmHWM:"));
+        let [writes, charts] = [after.0 - before.0, after.1 - before.1].map(|it| it / all);
+        println!(
+            "{what}: {time:.1?}, {writes:.2} writes and {charts:.2} charts per Target, {} new revisions, peak {peak:.0} MiB",
+            after.2 - before.2
+        );
+    };
+    let edit_all = |patch: Value| {
+        for name in &names {
+            cluster.patch(&cluster.fleet(&format!("targets/{name}")), &patch);
+        }
+    };
+    for number in 1..=2 {
+        let change = json!({ "spec": { "values": { "a": number } } });
+        measure("a change of the Release", true, &|| cluster.patch(&path, &change));
+    }
+    measure("a label that changes no value", false, &|| {
+        edit_all(json!({ "metadata": { "labels": { "unused": "a" } } }));
+    });
+    measure("an edit of all userdata", true, &|| {
+        edit_all(json!({ "spec": { "userdata": { "proxy": "new" } } }));
+    });
 }
 
 /// Reports that the cluster of `target` has its newest charts, or fails with them.

@@ -535,6 +535,12 @@ spec:
                 description: As in the ComponentVersion.
                 maxProperties: 5000
                 type: object
+              targetEdits:
+                description: >-
+                  A hash of the edits of Targets that it rolls out. The other fields are then
+                  those of the revision that was stable.
+                nullable: true
+                type: string
               targetNamespace:
                 description: As in the Release.
                 nullable: true

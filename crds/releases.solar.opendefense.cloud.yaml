@@ -520,7 +520,8 @@ spec:
               maxUninstalls:
                 description: |-
                   How many Targets may uninstall the workload within an hour, such as `2` or `10%`. If more would, they wait for
-                  `solar-controller confirm-removal`. The default is 0 with `Safe`, else `--max-uninstalls`, or no limit.
+                  `solar-controller confirm-removal`. The default is 0 with `Safe`, else `--max-uninstalls`, else 0 with `targetSelector`,
+                  or no limit.
                 nullable: true
                 x-kubernetes-int-or-string: true
                 x-kubernetes-validations:
@@ -727,7 +728,9 @@ spec:
                           - Manual
                           type: string
                         batchInterval:
-                          description: The shortest time between the starts of two batches, such as `15m`.
+                          description: |-
+                            The shortest time between the starts of two batches, such as `15m`. Without it, each batch soaks as long as the first stage,
+                            but at most for 2 minutes.
                           maxLength: 32
                           nullable: true
                           type: string
@@ -1393,6 +1396,11 @@ spec:
                     items:
                       type: string
                     type: array
+                  editsRest:
+                    description: >-
+                      Whether Targets were edited within the removal delay. No batch starts
+                      meanwhile, and the edits may end a stall or a withdrawal.
+                    type: boolean
                   expedited:
                     description: Whether `spec.rollout.expedite` applies to this rollout.
                     type: boolean
@@ -1474,7 +1482,7 @@ spec:
                     nullable: true
                     type: string
                   next:
-                    description: The revision of the spec, while it is being stored.
+                    description: The next revision, while it is being stored.
                     nullable: true
                     type: string
                   openTime:
@@ -1767,6 +1775,22 @@ spec:
                     format: int64
                     nullable: true
                     type: integer
+                  targetEdits:
+                    description: Present if the revision only rolls out edits of Targets.
+                    nullable: true
+                    properties:
+                      content:
+                        description: The id of the revision with the same content and no edits.
+                        type: string
+                      hash:
+                        description: >-
+                          A hash of the edits, including those that the rollout has taken along. Once
+                          they are withdrawn, only other edits start a rollout.
+                        type: string
+                    required:
+                    - content
+                    - hash
+                    type: object
                   unproven:
                     description: |-
                       Whether the stable revision has passed no stages, because it is the first one or had no Targets. It replaces no

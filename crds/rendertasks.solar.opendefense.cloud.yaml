@@ -160,10 +160,15 @@ spec:
                                 type: string
                               description: "The unbound Releases that depended on it, and may still run: the names of their HelmReleases by unique name."
                               type: object
+                            hasSelector:
+                              description: >-
+                                Whether the Release has `spec.targetSelector` and no `spec.maxUninstalls`. That
+                                limit then defaults to 0.
+                              type: boolean
                             heldValues:
                               description: |-
-                                The values from the Target as JSON text, if the entry is held and the userdata has changed since. They take the
-                                place of `targetValues`.
+                                The values from the Target as JSON text, if the workload keeps them although the Target has changed since. They take
+                                the place of `targetValues`.
                               nullable: true
                               type: string
                             helm:
@@ -240,6 +245,17 @@ spec:
                                 type: string
                               description: The labels that all Releases of the Target set on its namespace.
                               type: object
+                            overrides:
+                              description: >-
+                                The positions of the overrides that matched when the Target read its labels, if
+                                the revision has overrides.
+                              items:
+                                format: int32
+                                maximum: 2147483647.0
+                                minimum: -2147483648.0
+                                type: integer
+                              nullable: true
+                              type: array
                             pullOptions:
                               description: What else the target cluster needs to pull the chart.
                               nullable: true
@@ -272,6 +288,31 @@ spec:
                               maxLength: 253
                               nullable: true
                               type: string
+                            readings:
+                              description: What the Target has read for the revisions to which an undo can return.
+                              items:
+                                description: What a Target has read from its labels and its userdata for an earlier revision.
+                                properties:
+                                  overrides:
+                                    description: The positions of the overrides that matched.
+                                    items:
+                                      format: int32
+                                      maximum: 2147483647.0
+                                      minimum: -2147483648.0
+                                      type: integer
+                                    type: array
+                                  revision:
+                                    description: The id of the revision.
+                                    type: string
+                                  values:
+                                    description: The values from the Target as JSON text, unless they are those of the entry.
+                                    nullable: true
+                                    type: string
+                                required:
+                                - overrides
+                                - revision
+                                type: object
+                              type: array
                             removal:
                               description: Present if the Release is unbound, and cannot be dropped yet.
                               nullable: true

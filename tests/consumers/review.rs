@@ -25,6 +25,7 @@ impl Team {
 
     fn release(&self, name: &str, mut spec: Value) {
         spec.as_object_mut().unwrap().entry("targetSelector").or_insert(json!({}));
+        spec.as_object_mut().unwrap().entry("maxUninstalls").or_insert(json!("100%"));
         spec["targetNamespace"] = self.story.apps().into();
         self.write("Release", name, spec);
     }

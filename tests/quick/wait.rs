@@ -61,6 +61,7 @@ impl Pipeline {
     pub fn release(&mut self, name: &str) -> &mut Self {
         let spec = json!({
             "componentVersionRef": { "name": "web-1" }, "uniqueName": name, "targetNamespace": name, "targetSelector": {},
+            "maxUninstalls": "100%",
         });
         self.add("Release", name, spec).spec(name, replicas(1))
     }

@@ -118,7 +118,7 @@ fn known_seeds_count_a_result_only_in_its_attempt() {
 }
 
 #[test]
-fn known_seeds_keep_production_from_a_mixed_state() {
+fn known_seeds_only_change_a_workload_on_its_turn() {
     let failed = all(&[Story::Labels], LABEL_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }

@@ -105,6 +105,7 @@ fn situation<'a>(app: &'a App, answers: &'a Answers) -> Situation<'a> {
         watched: app.options.target.watched.as_deref(),
         targets,
         warm_in: (app.began() + release::WARM_UP).duration_since(app.now()),
+        removal_delay: app.options.target.removal_delay,
         answers,
         now: app.clock.wall(),
     }

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 
 use solar_api::names::{
-    RANGE_ANNOTATION, SOURCE_CHANGE_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION,
-    SOURCE_SUBJECT_ANNOTATION, SOURCE_VARIANTS_ANNOTATION,
+    RANGE_ANNOTATION, SOURCE_CHANGE_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_CONTENT_ANNOTATION,
+    SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION, SOURCE_VARIANTS_ANNOTATION,
 };
-use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask};
+use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask, Target};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::release::{Answers, CachedRelease, Halt, Question};
 use solar_core::rollout::source::{self, Source};
-use solar_core::rollout::{self, Sample};
+use solar_core::rollout::{self, EditedTargets, Sample};
 
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::ReconcileError;
@@ -63,6 +63,9 @@ pub(super) async fn answer(
         Question::Store(version) => {
             answers.stored = Some(store_live(app, release, &version).await.map_err(halt));
         }
+        Question::StoreEdits(edits) => {
+            answers.stored = Some(store_edits(app, release, edits).await.map_err(halt));
+        }
         Question::Recover(version, samples) => {
             answers.recovered = Some(recover(app, release, &version, &samples).await.map_err(halt));
         }
@@ -79,6 +82,37 @@ async fn store_live(
     let change_cause = release.rollout.as_ref().and_then(|rollout| rollout.change_cause.clone());
     annotations.extend(change_cause.map(|cause| (rollout::CHANGE_CAUSE.to_owned(), cause)));
     store(app, release, spec, annotations).await.map(drop)
+}
+
+/// Stores the stable content again, with the commit of the Target that was edited last.
+async fn store_edits(app: &App, release: &CachedRelease, edits: EditedTargets) -> Result<(), Failure> {
+    let EditedTargets { stable, hash, cause, last } = edits;
+    let _reservation = reserve(app, release).await?;
+    let whole =
+        app.payloads.get::<ReleaseRevision>(&app.api, &stable.meta.name, &stable.meta.revision()).await?;
+    let mut annotations = whole.metadata.annotations.clone().unwrap_or_default();
+    annotations.retain(|key, _| [RANGE_ANNOTATION, SOURCE_VARIANTS_ANNOTATION].contains(&&**key));
+    annotations.insert(rollout::CHANGE_CAUSE.to_owned(), cause);
+    let last = last.and_then(|name| app.cache.read().targets.get(&name).map(|it| it.meta.clone()));
+    if let Some(last) = last {
+        // The generation does not show an edit of labels or annotations, so no kept copy will do.
+        annotations.extend(app.api.get::<Target>(&last.name).await?.iter().flat_map(commit_of));
+    }
+    if !annotations.contains_key(SOURCE_COMMIT_ANNOTATION) {
+        annotations
+            .extend(Source::Targets.change().map(|it| (SOURCE_CHANGE_ANNOTATION.to_owned(), it.to_owned())));
+    }
+    let spec = ReleaseRevisionSpec { target_edits: Some(hash), ..whole.spec.clone() };
+    store(app, release, spec, annotations).await.map(drop)
+}
+
+/// Returns the annotations about the commit of `target`, unless it was patched since.
+fn commit_of(target: &Target) -> Annotations {
+    let mut all = target.metadata.annotations.clone().unwrap_or_default();
+    let proof = all.get(SOURCE_COMMIT_ANNOTATION).map(|commit| source::proof_of_target(commit, target));
+    let is_proven = proof.as_ref() == all.get(SOURCE_CONTENT_ANNOTATION);
+    all.retain(|key, _| is_proven && OF_COMMIT.contains(&&**key));
+    all
 }
 
 /// Stores the revision that yields the charts of the `samples`, and returns its id.

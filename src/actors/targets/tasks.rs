@@ -123,9 +123,13 @@ pub(super) async fn create_bootstrap_task(
         }
         let _reservation = reserve(ctx, &new_task.name, target.memory).await?;
         let userdata = questions::userdata(app, target).await?;
-        ctx.memory().core.versions.expect(new_task.installation.clone().with_userdata(&userdata));
+        let installation = new_task.installation.clone().with_userdata(&userdata);
         let spec =
             targets::bootstrap_task(target, new_task, userdata, is_plain_http(app, &new_task.registry));
+        // Newer userdata must not get into the records of a chart that is never made.
+        if spec.is_ok() {
+            ctx.memory().core.versions.expect(installation);
+        }
         create_task(ctx, target, &new_task.name, spec).await
     }
     .await;

@@ -81,12 +81,12 @@ pub struct ControllerArgs {
     #[arg(long, value_name = "NUMBER")]
     pub keep_bootstraps: Option<usize>,
     /// How long a Release must stay unbound from a Target before its workload is uninstalled. Charts also keep their pull Secret for
-    /// this long after a RegistryBinding is deleted. This gives a renamed or restored binding time to return; 2m by default, 0s in
-    /// `dev`
+    /// this long after a RegistryBinding is deleted. This gives a renamed or restored binding time to return. Edits of Targets rest
+    /// this long before they pass the stages; 2m by default, 0s in `dev`
     #[arg(long, value_parser = duration, value_name = "DURATION")]
     pub removal_delay: Option<Duration>,
     /// Default for a Release's `spec.maxUninstalls`: how many Targets may uninstall its workload within an hour, such as 2 or 10%.
-    /// Further uninstalls wait for `confirm-removal`; no limit by default
+    /// Further uninstalls wait for `confirm-removal`; by default 0 for a Release with `spec.targetSelector`, and no limit for others
     #[arg(long, value_name = "COUNT")]
     pub max_uninstalls: Option<Share>,
     /// How long to wait for the first RenderBinding of a RenderArtifact before the artifact is deleted. The wait is 12 times as long

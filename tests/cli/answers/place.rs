@@ -62,7 +62,7 @@ impl Place<'_> {
 
     /// Returns a Release for all its Targets.
     pub fn release(&self, name: &str) -> Value {
-        let mut spec = json!({ "targetSelector": live(), "targetNamespace": "web" });
+        let mut spec = json!({ "targetSelector": live(), "targetNamespace": "web", "maxUninstalls": "100%" });
         if self.kind == Kind::Staged {
             spec["rollout"] = stages(json!({}), json!({}));
         }

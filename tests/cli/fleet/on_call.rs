@@ -234,7 +234,9 @@ fn doctor_does_not_accept_a_stage_that_has_all_targets() {
         (json!([{ "name": "all" }]), &["stores"], false),
         // One switched-off store would stop it.
         (json!([ring("canary")]), &["canary", "stores", "stores"], true),
-        (json!([optional, { "name": "rest", "maxSilent": 1 }]), &["stores", "stores"], false),
+        (json!([optional, { "name": "rest", "maxSilent": 1 }]), &["stores", "stores"], true),
+        (json!([optional, { "name": "rest", "maxSilent": 1 }]), &["canary", "stores"], false),
+        (json!([optional]), &["stores"], false),
     ] {
         let fleet = Fleet::new(&[]);
         release(&fleet, "shop", json!({ "rollout": { "stages": stages } }), &[]);
@@ -251,6 +253,9 @@ fn doctor_does_not_accept_a_stage_that_has_all_targets() {
         }
         let (_, report) = doctor(&fleet, &[]);
         assert_eq!(checks(&report["findings"]).contains(&"stages"), is_found, "{stages} {rings:?}");
+        let is_named =
+            text(&fleet.run(&["status"]).stdout).contains("stage canary selects no Target of the fleet");
+        assert_eq!(is_named, is_found && stages[0] == optional, "{stages} {rings:?}");
     }
 }
 

@@ -63,7 +63,7 @@ fn a_plan_builds_the_folders_and_refuses_a_rename_that_would_uninstall() {
 }
 
 #[test]
-fn a_plan_says_that_the_data_that_picks_a_variant_bypasses_the_stages() {
+fn a_plan_says_that_the_data_that_picks_a_variant_passes_the_stages() {
     let Some(team) = Repository::example_releases().map(Team::with) else { return };
     team.replace("fleet/banner.yaml", "spec:\n", "spec:\n  rollout: {stages: [{name: all}]}\n");
     team.deliver();
@@ -73,6 +73,6 @@ fn a_plan_says_that_the_data_that_picks_a_variant_bypasses_the_stages() {
         team.kubectl(&["get", "target", "lab", "-o", "yaml"]).replace("munich", "hamburg"),
     );
     let (_, said) = plan(&team, "../lab.yaml");
-    let expected = "Upgrade banner (Release fleet/banner) on 1 Target, at once: this bypasses the stages";
+    let expected = "Upgrade banner (Release fleet/banner) on 1 Target, in stage 1, all";
     assert!(said.contains(expected) && said.contains(r#"+ values.variant: "hamburg""#), "{said}");
 }

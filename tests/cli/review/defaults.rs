@@ -177,6 +177,25 @@ fn selecting(selector: &Value) -> Option<Repository> {
 }
 
 #[test]
+fn only_the_commit_that_loses_the_last_canary_of_the_fleet_is_a_bypass() {
+    let Some(repository) = selecting(&json!({})) else { return };
+    let lost = "stage first no longer selects any Target of the fleet";
+    repository.replace("defaults.yaml", r#""ring":"canary""#, r#""ring":"canry""#);
+    plan(&repository, "--fail-on bypass").is(1, &[lost]);
+    repository.git(&["checkout", "--quiet", "."]);
+
+    repository.write("fleet/targets/canary.yaml", target("canary", json!({ "ring": "test" }), json!({})));
+    plan(&repository, "--fail-on bypass").is(1, &[lost]);
+    repository.write("fleet/targets/a.yaml", target("a", json!({ "ring": "canary" }), json!({})));
+    plan(&repository, "--fail-on bypass").is(0, &[]).lacks(lost);
+
+    repository.git(&["checkout", "--quiet", "fleet/targets/a.yaml"]);
+    repository.commit("Lose the canary");
+    repository.replace("app/map.yaml", "text: a", "text: b");
+    plan(&repository, "--fail-on bypass").is(0, &[]).lacks(lost);
+}
+
+#[test]
 fn an_empty_stage_of_the_defaults_is_no_finding() {
     for ring in ["prod", "canary"] {
         let Some(repository) = selecting(&json!({ "matchLabels": { "ring": ring } })) else { return };

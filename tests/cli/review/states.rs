@@ -76,7 +76,10 @@ fn fail_on_only_fails_for_the_named_findings() {
     repository.write("fleet/targets/a.yaml", target("a", json!({ "ring": "prod" }), json!({})));
     assert_eq!(codes(), "change hold");
     repository.replace("fleet/targets/a.yaml", r#""site":"a""#, r#""site":"moved""#);
-    assert_eq!(codes(), "change bypass");
+    plan(&repository, "").is(1, &["on 1 Target, in stage 2, rest"]);
+    assert_eq!(codes(), "change");
+    repository.replace("fleet/targets/canary.yaml", r#""ring":"canary""#, r#""ring":"canry""#);
+    assert_eq!(codes(), "bypass");
 }
 
 #[test]
@@ -369,24 +372,18 @@ fn another_address_of_the_charts_is_a_danger_but_another_name_of_their_registry_
 }
 
 #[test]
-fn a_label_that_is_renamed_together_with_its_override_is_a_danger() {
+fn a_label_that_is_renamed_together_with_its_override_passes_the_gate() {
     let overrides =
         json!([{ "targetSelector": { "matchLabels": { "ring": "prod" } }, "values": { "db": "orders" } }]);
     let Some(repository) = with_web(json!({ "rollout": stages(), "overrides": overrides })) else { return };
     repository.replace("fleet/web.yaml", r#""ring":"prod""#, r#""tier":"prod""#);
-    for (labels, code, said) in [
-        (json!({ "tier": "prod" }), 1, "neither its old nor its new state on fleet/a, fleet/b"),
-        (json!({ "tier": "prod", "ring": "prod" }), 0, "No workload would change."),
-    ] {
-        for name in ["a", "b"] {
-            repository.write(&format!("fleet/targets/{name}.yaml"), target(name, labels.clone(), json!({})));
-        }
-        plan(&repository, "--render --fail-on danger").is(code, &[said]);
+    for name in ["a", "b"] {
+        let labels = json!({ "tier": "prod" });
+        repository.write(&format!("fleet/targets/{name}.yaml"), target(name, labels, json!({})));
     }
-    repository.output("rm", &["fleet/web.yaml"]);
-    plan(&repository, "--render --fail-on danger").is(0, &["UNINSTALL"]);
-    repository.write("fleet/targets/a.yaml", target("a", json!({}), json!({})));
-    plan(&repository, "--render --fail-on danger").is(1, &["fleet/a would run it with another values.db"]);
+    plan(&repository, "--render --fail-on uninstall,hold,bypass,danger,doubt")
+        .is(0, &["No workload would change."])
+        .lacks("no earlier stage tries");
 }
 
 #[test]

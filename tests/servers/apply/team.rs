@@ -231,11 +231,6 @@ impl Team {
 
     /// Starts the program: `apply` and `wait` with their accounts, and other commands as an administrator.
     pub fn start(&self, line: &str) -> Job {
-        self.start_with(line, &[])
-    }
-
-    /// Like [`Self::start`], with the `variables` of a CI system.
-    pub fn start_with(&self, line: &str, variables: &[(&str, &str)]) -> Job {
         let login = match line.split(' ').next() {
             Some("apply") => self.login(ACCOUNTS[0]),
             Some("wait") => self.login(ACCOUNTS[1]),
@@ -244,7 +239,6 @@ impl Team {
         let (mut command, output) =
             (self.repository.command("solar-controller"), NamedTempFile::new().unwrap());
         command.args(line.split_whitespace()).args(["-n", &self.namespace]).env("KUBECONFIG", login);
-        command.envs(variables.iter().copied());
         command.stdout(output.as_file().try_clone().unwrap()).stderr(output.as_file().try_clone().unwrap());
         let relay = self.relays[0].clone();
         Job { earlier_calls: relay.calls().len(), process: Guarded::spawn(&mut command), output, relay }

@@ -81,7 +81,7 @@ impl Commit {
             let mut spec = if name == "web" { stages(json!({}), json!({})) } else { json!({}) };
             let common = json!({
                 "componentVersionRef": { "name": "web-1" }, "uniqueName": name, "targetNamespace": name, "targetSelector": {},
-                "values": values["all"], "overrides": (!overrides.is_empty()).then_some(overrides),
+                "maxUninstalls": "100%", "values": values["all"], "overrides": (!overrides.is_empty()).then_some(overrides),
             });
             json_patch::merge(&mut spec, &common);
             object("Release", "fleet", name, spec)

@@ -145,14 +145,7 @@ impl World {
             cancel: &CancellationToken::new(),
             now: self.sim.server.now(),
         };
-        let mut done = apply::store(&job, Ok(commit.files())).await;
-        // A commit may move a Target and change its overrides. The team then insists, and `wait` must still be right.
-        if matches!(&done, Err(apply::Failure::Invalid(errors)) if errors[0].contains("--allow-mixed-state"))
-        {
-            self.note(format!("  {actor}: {done:?}"));
-            let flags = &Flags { allow_mixed_state: true, ..job.flags.clone() };
-            done = apply::store(&Job { flags, ..job }, Ok(commit.files())).await;
-        }
+        let done = apply::store(&job, Ok(commit.files())).await;
         done.map_err(|why| self.note(format!("  {actor}: {why:?}"))).is_ok()
     }
 
@@ -236,7 +229,7 @@ impl World {
             for (at, target) in TARGETS.iter().enumerate() {
                 let (wanted, running) = (head.wanted(name, at), self.running(name, at));
                 if is_green && wanted != base.wanted(name, at) {
-                    // A new label does not take a Target past the stages of an earlier commit. It gets its environment's earlier values.
+                    // A new label does not take a Target past the stages of an earlier commit. It may change none of its present values.
                     let is_open =
                         base.releases.get(name) == file && now["status"]["rollout"]["phase"] == "Staged";
                     let earlier = history

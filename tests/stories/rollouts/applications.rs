@@ -148,7 +148,7 @@ fn one_release_binds_by_labels_with_plain_names_and_leaves_nothing_behind() {
         let sim = fleet(&TARGETS).await;
         user(&sim).chart("1.0.0", "").await;
         let spec = json!({
-            "chart": chart("1.x")["chart"], "uniqueName": "shop", "targetNamespace": "sales",
+            "chart": chart("1.x")["chart"], "uniqueName": "shop", "targetNamespace": "sales", "maxUninstalls": 2,
             "targetSelector": { "matchLabels": { "ring": "c" } },
         });
         sim.server.install(object("Release", "fleet", "shop", spec)).unwrap();

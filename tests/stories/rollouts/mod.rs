@@ -11,5 +11,6 @@ mod rebuild;
 mod recovery;
 mod review;
 mod totals;
+mod turns;
 mod values;
 mod versions;

@@ -86,8 +86,10 @@ fn a_cluster_that_a_change_has_cut_off_also_stops_the_next_commits() {
             expect(&sim, "BudgetExceeded", &[count, count, 1]);
         }
         command(&sim, &["skip", "r-1"]).await.unwrap();
+        pass(SOAK).await;
         expect(&sim, "Complete", &[4, 4, 4]);
         commit(&sim, replicas(5)).await;
+        pass(SOAK).await;
         expect(&sim, "Complete", &[5, 5, 5]);
     });
 }

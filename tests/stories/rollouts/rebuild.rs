@@ -86,6 +86,30 @@ fn a_paused_change_is_held_at_once_in_all_stages_and_needs_its_approval_after_it
 }
 
 #[test]
+fn an_edit_of_a_target_that_was_waiting_is_held_and_needs_its_approval_after_it_is_accepted() {
+    on_paused_time(|| async {
+        let old = staged().await;
+        let rules = json!([{ "from": "userdata.size", "to": "replicaCount", "optional": true }]);
+        edit(&old, json!({ "valuesFromTarget": rules })).await;
+        command(&old, &["approve"]).await.unwrap();
+        for target in ["c1", "p1"] {
+            old.patch("targets", "fleet", target, json!({ "spec": { "userdata": { "size": 2 } } })).await;
+        }
+        pass(SETTLED).await;
+        let sim = rebuilt(old).await;
+        pass(SETTLED).await;
+        assert_eq!((counts(&sim), holders(&sim)), (vec![2, 1, 1], vec!["p1".into()]), "{}", sim.describe());
+
+        let accepted = json!({ "metadata": { "annotations": { ACCEPT_RESTORE_ANNOTATION: "1" } } });
+        sim.patch("releases", "fleet", "web", accepted).await;
+        pass(SETTLED).await;
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![2, 1, 1], "AwaitingApproval".into()));
+        command(&sim, &["approve"]).await.unwrap();
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![2, 2, 1], "Complete".into()));
+    });
+}
+
+#[test]
 fn a_revert_of_the_paused_change_repairs_the_canary_and_needs_no_command() {
     on_paused_time(|| async {
         let old = staged().await;

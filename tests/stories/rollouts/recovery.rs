@@ -305,7 +305,7 @@ fn an_expedited_revision_skips_the_waits_once_but_no_failure_and_no_check() {
         let sim = fleet(&TARGETS).await;
         edit(&sim, stages(json!({ "soak": "1h" }), json!({ "approval": "Manual" }))).await;
         let expedite = async |id: &str| {
-            run(&sim, &format!("rollout expedite fleet/web --revision {id} --reason CVE-1")).await
+            Box::pin(run(&sim, &format!("rollout expedite fleet/web --revision {id} --reason CVE-1"))).await
         };
         let stable = revision(&sim);
         assert!(expedite(&stable).await.unwrap_err().contains("waits for no stage"));

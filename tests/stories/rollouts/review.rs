@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use kube_embedded::{Fault, FaultPlan, FaultRule};
 use serde_json::{Value, json};
 use solar_controller::cli::deliver::plan::{FailOn, Plan};
-use solar_pipeline::apply::{Failure, Flags};
 use solar_pipeline::wait::Format;
 use test_support::fleet::{command, counts, edit, replicas, stages};
 use test_support::on_paused_time;
@@ -31,11 +29,10 @@ fn has(text: &str, parts: &[&str]) {
     assert!(parts.iter().all(|it| text.contains(it)), "without one of {parts:?}:\n{text}");
 }
 
-/// Asserts that `plan` has a danger with `cause`, and that `apply` refuses the files for it.
-async fn is_refused(git: &Pipeline, cause: &str) {
-    has(&text(git).await, &["DANGER", cause, "two commits"]);
-    let Err(Failure::Invalid(errors)) = git.apply_with(Flags::default()).await else { panic!("{cause}") };
-    has(&errors.concat(), &[cause, "two commits", "--allow-mixed-state"]);
+/// Asserts that the files pass the gate of `init`.
+async fn passes(git: &Pipeline) {
+    let plan = plan(git, &["--fail-on", "uninstall,hold,bypass,doubt"]).await.unwrap();
+    assert!(plan.failed_on.is_empty() && !plan.text.contains("DANGER"), "{plan:?}");
 }
 
 fn selecting(key: &str, value: &str) -> Value {
@@ -52,101 +49,71 @@ fn labels(labels: &Value) -> Value {
 
 /// Returns a fleet in which the label `env` gives `r-1` seven replicas, and the stage of `r-1` needs an approval.
 async fn with_override() -> Pipeline {
-    let mut web = stages(json!({}), json!({ "approval": "Manual" }));
+    let mut web = stages(json!({}), json!({}));
     json_patch::merge(&mut web, &seven_for("env"));
     let mut git = Pipeline::new(TWO, web).await;
-    git.edit("r-1", &labels(&json!({ "env": "live" }))).merge(0, "1 installed").await;
+    git.edit("r-1", &labels(&json!({ "env": "live" }))).apply().await;
+    pass(Duration::from_mins(10)).await;
+    git.spec("web", stages(json!({}), json!({ "approval": "Manual" }))).apply().await;
+    pass(Duration::from_mins(1)).await;
     assert_eq!(counts(&git.sim), [1, 7]);
     git
 }
 
 #[test]
-fn a_label_is_only_renamed_in_two_commits_or_with_the_flag() {
+fn a_label_is_renamed_in_one_commit() {
     on_paused_time(|| async {
         let mut git = with_override().await;
-        let cause = "neither the old nor the new values.replicaCount";
         git.spec("web", seven_for("tier")).edit("r-1", &labels(&json!({ "env": null, "tier": "live" })));
-        is_refused(&git, cause).await;
-
-        git.edit("r-1", &labels(&json!({ "env": "live" })));
-        assert!(!text(&git).await.contains("DANGER"));
-        command(&git.sim, &["pause"]).await.unwrap();
-        git.merge(3, "Paused").await;
-        git.edit("r-1", &labels(&json!({ "env": null })));
-        is_refused(&git, cause).await;
-
-        command(&git.sim, &["resume"]).await.unwrap();
-        command(&git.sim, &["approve", "--stage", "rest"]).await.unwrap();
-        pass(Duration::from_mins(5)).await;
-        git.merge(0, "").await;
-        assert_eq!(counts(&git.sim), [1, 7]);
-
-        git.spec("web", seven_for("env")).edit("r-1", &labels(&json!({ "env": "live", "tier": null })));
-        git.apply_with(Flags { allow_mixed_state: true, ..Flags::default() }).await.unwrap();
-        pass(Duration::from_mins(2)).await;
-        assert_eq!(counts(&git.sim), [1, 1]);
-    });
-}
-
-#[test]
-fn a_release_is_deleted_before_the_label_of_its_override() {
-    on_paused_time(|| async {
-        let mut git = with_override().await;
-        git.spec("web", json!({ "maxUninstalls": 0 })).merge(0, "").await;
-        git.edit("r-1", &labels(&json!({ "env": null }))).files.remove("web");
-        let Err(Failure::Invalid(errors)) = git.apply_with(Flags::default()).await else { panic!() };
-        has(&errors.concat(), &["fleet/r-1 would run it with another values.replicaCount"]);
-
-        git.edit("r-1", &labels(&json!({ "env": "live" }))).apply().await;
-        git.edit("r-1", &labels(&json!({ "env": null }))).apply().await;
-        pass(Duration::from_secs(20)).await;
+        passes(&git).await;
+        has(&text(&git).await, &["No workload would change."]);
+        git.apply().await;
+        pass(Duration::from_mins(10)).await;
         assert_eq!(counts(&git.sim), [1, 7]);
     });
 }
 
 #[test]
-fn an_undo_does_not_return_to_a_label_that_is_gone() {
+fn an_edit_of_a_target_is_planned_for_its_stage() {
     on_paused_time(|| async {
         let mut git = with_override().await;
-        git.spec("web", stages(json!({}), json!({}))).spec("web", seven_for("tier"));
-        git.edit("r-1", &labels(&json!({ "tier": "live" }))).merge(0, "").await;
-        git.edit("r-1", &labels(&json!({ "env": null }))).merge(0, "").await;
-        let refusal = command(&git.sim, &["undo", "--now"]).await.unwrap_err();
-        has(&refusal, &["fleet/r-1 would lose its values", "--to-revision"]);
+        passes(git.edit("r-1", &labels(&json!({ "env": null })))).await;
+        has(&text(&git).await, &["on 1 Target, in stage 2, rest", "- values.replicaCount: 7"]);
+        git.apply().await;
+        pass(Duration::from_mins(10)).await;
+        assert_eq!(counts(&git.sim), [1, 7]);
+    });
+}
 
-        let forbidden =
-            FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("client").resource("Target");
-        git.sim.server.set_faults(FaultPlan::new().rule(forbidden));
-        let refusal = command(&git.sim, &["undo", "--now"]).await.unwrap_err();
-        has(&refusal, &["may have lost", "cannot list Targets", "--to-revision"]);
-        git.sim.server.set_faults(FaultPlan::new());
-
-        git.edit("r-1", &labels(&json!({ "env": "live" }))).merge(0, "").await;
+#[test]
+fn an_undo_returns_to_the_values_of_a_label_that_is_gone() {
+    on_paused_time(|| async {
+        let mut git = with_override().await;
+        git.spec("web", stages(json!({}), json!({}))).spec("web", seven_for("tier")).spec("web", replicas(2));
+        git.edit("r-1", &labels(&json!({ "env": null, "tier": "live" }))).apply().await;
+        pass(Duration::from_mins(10)).await;
+        assert_eq!(counts(&git.sim), [2, 7]);
         command(&git.sim, &["undo", "--now"]).await.unwrap();
-        pass(Duration::from_mins(2)).await;
+        pass(Duration::from_mins(10)).await;
         assert_eq!(counts(&git.sim), [1, 7]);
     });
 }
 
 #[test]
-fn userdata_and_new_targets_must_fit_the_running_revision_too() {
+fn a_new_target_that_comes_with_its_override_is_only_a_warning() {
     on_paused_time(|| async {
         let mut git = with_override().await;
-        let reads = |from: &str| json!({ "valuesFromTarget": [{ "from": from, "to": "site" }] });
-        let files = git.files.clone();
         git.target("r-2", "running").spec("web", seven_for("tier"));
+        assert!(!text(&git).await.contains("stable revision first"));
         for name in ["r-1", "r-2"] {
             git.edit(name, &labels(&json!({ "tier": "live" })));
         }
-        is_refused(&git, "lacks the new overrides for values.replicaCount").await;
-
-        git.files = files;
-        git.spec("web", stages(json!({}), json!({}))).spec("web", reads("userdata.site"));
-        git.merge(0, "2 installed").await;
-        for name in TWO {
-            git.spec(name, json!({ "userdata": { "site": null, "place": name } }));
-        }
-        is_refused(git.spec("web", reads("userdata.place")), "is gone, so it is held").await;
+        passes(&git).await;
+        has(
+            &text(&git).await,
+            &["gets the stable revision first, so Release fleet/web starts on fleet/r-2 without"],
+        );
+        git.apply().await;
     });
 }
 
@@ -255,7 +222,9 @@ fn wait_follows_every_workload_that_plan_finds() {
         |git| git.spec("web", json!({ "valuesFromTarget": [{ "from": "userdata.site", "to": "site" }] })),
         |git| git.spec("r-1", json!({ "userdata": { "site": "moved" } })),
         |git| git.edit("r-1", &labels(&json!({ "env": "live" }))).spec("web", seven_for("env")),
-        |git| git.edit("r-1", &labels(&json!({ "env": null }))),
+        |git| {
+            git.edit("r-1", &labels(&json!({ "env": null }))).edit("c-1", &labels(&json!({ "env": "live" })))
+        },
         |git| git.target("r-2", "running"),
         |git| git.release("api").spec("api", json!({ "targetSelector": null })).spec("web", replicas(3)),
         |git| {
@@ -293,8 +262,7 @@ fn wait_follows_every_workload_that_plan_finds() {
                         .or_default() += change["targets"].as_array().unwrap().len() as u64;
                 }
                 assert!(!expected.is_empty(), "commit {number} changes nothing");
-                let run =
-                    git.apply_with(Flags { allow_mixed_state: true, ..Flags::default() }).await.unwrap();
+                let run = git.apply().await;
                 let followed = git.follow(&run, Duration::from_mins(10)).await.unwrap().render(Format::Json);
                 let objects = serde_json::from_str::<Value>(&followed).unwrap()["objects"].take();
                 for ((release, tally), count) in expected {

@@ -48,6 +48,7 @@ fn version(team: &str, name: &str, repository: &str) -> Value {
 fn release(team: &str, name: &str, fields: Value) -> Value {
     let mut spec = json!({
         "componentVersionRef": { "name": "app" }, "uniqueName": name, "targetNamespace": team, "targetSelector": {},
+        "maxUninstalls": "100%",
         "values": { "n": 1 },
     });
     spec.as_object_mut().unwrap().extend(fields.as_object().cloned().unwrap_or_default());

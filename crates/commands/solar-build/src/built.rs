@@ -17,8 +17,6 @@ pub struct Object {
     pub value: Value,
     /// The chart that was built for it.
     pub chart: Option<Chart>,
-    /// The folder of the kustomization that has made it, from the root.
-    pub kustomization: Option<String>,
 }
 
 /// The chart of a Release's folder.

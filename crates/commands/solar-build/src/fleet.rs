@@ -54,10 +54,6 @@ impl Fleet {
         Self { inputs: Inputs::of(context, folder), folder: folder.to_owned() }
     }
 
-    pub fn folder(&self) -> &Path {
-        &self.folder
-    }
-
     /// Returns whether kustomize reads `file`.
     pub fn reads(&self, file: &Candidate<'_>) -> bool {
         self.inputs.paths.contains(if file.is_kustomization() { &file.folder } else { &file.real })

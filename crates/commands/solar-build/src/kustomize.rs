@@ -38,16 +38,6 @@ pub(crate) fn file_in(folder: &Path) -> Option<&'static str> {
     FILES.into_iter().find(|name| folder.join(name).symlink_metadata().is_ok())
 }
 
-/// Returns the folder of `file`, if that is a kustomization.
-pub fn kustomized_folder(file: &Path) -> Option<&Path> {
-    file.parent().filter(|_| FILES.iter().any(|it| file.ends_with(it)))
-}
-
-/// Returns whether `folder` has a kustomization.
-pub fn has_kustomization(folder: &Path) -> bool {
-    file_in(folder).is_some()
-}
-
 /// Returns the objects that kustomize prints for `folder`, which is a part of a chart, and the documents of its encrypted files.
 /// `has_key` says whether the Release has `spec.decryption`.
 pub(crate) fn build(

@@ -19,7 +19,6 @@ mod ignore;
 mod kustomize;
 mod mirror;
 mod objects;
-mod outline;
 pub mod output;
 pub mod parallel;
 mod patches;
@@ -54,12 +53,10 @@ use self::defaults::Finder;
 use self::folder::Recipe;
 use self::git::WorkTree;
 pub use self::helm::{Access, PlainHttp};
-pub use self::kustomize::{has_kustomization, kustomized_folder, without_quotes};
-pub use self::outline::{Kustomization, Outline, kustomization_inputs, kustomizations, outlines};
+pub use self::kustomize::without_quotes;
 use self::parallel::lock;
 use self::programs::Programs;
 pub use self::reads::Reads;
-pub use self::release::names_folder;
 use self::release::{Origin, Request};
 use self::root::Root;
 pub use self::sources::{Sources, is_manifest, overlooked};
@@ -188,10 +185,7 @@ fn build_all(
     let mut listed = Vec::new();
     for fleet in &fleets {
         match fleet.objects(context) {
-            Ok(objects) => {
-                let requests = objects.into_iter().filter_map(|(origin, it)| read(&origin, it));
-                listed.extend(requests.map(|it| it.listed_in(context.root.show(fleet.folder()))));
-            }
+            Ok(objects) => listed.extend(objects.into_iter().filter_map(|(origin, it)| read(&origin, it))),
             Err(found) => errors.extend(found),
         }
     }

@@ -30,7 +30,7 @@ const OF_FOLDERS: [&str; 3] = ["variants", "variableSyntax", "ignoreFiles"];
 const RESTART_ON_CONFIG: &str = "restartOnConfig";
 
 /// Returns whether the `spec` of a Release takes its chart from a folder.
-pub fn names_folder(spec: &Value) -> bool {
+fn names_folder(spec: &Value) -> bool {
     spec["chart"]["url"].as_str().is_some_and(|url| url.starts_with("file:"))
 }
 
@@ -91,8 +91,6 @@ pub(crate) struct Request {
     folder: Option<PathBuf>,
     recipe: Option<Recipe>,
     errors: Vec<String>,
-    /// See [`Object::kustomization`].
-    kustomization: Option<String>,
 }
 
 impl Request {
@@ -108,7 +106,6 @@ impl Request {
             folder: None,
             recipe: None,
             errors: Vec::new(),
-            kustomization: None,
         };
         match take_restart_on_config(&mut request.object) {
             Ok(is_set) => request.restarts_on_config = is_set,
@@ -138,11 +135,6 @@ impl Request {
         request
     }
 
-    /// Notes that the object comes from the kustomization in `folder`.
-    pub fn listed_in(self, folder: String) -> Self {
-        Self { kustomization: Some(folder), ..self }
-    }
-
     pub fn recipe(&self) -> Option<&Recipe> {
         self.recipe.as_ref()
     }
@@ -155,12 +147,6 @@ impl Request {
     /// Returns the value of [`SOURCE_VARIANTS_ANNOTATION`].
     fn variants(&self) -> Option<String> {
         self.recipe.as_ref()?.objects.as_ref()?.variants.as_ref().map(folder::numbered)
-    }
-
-    /// Returns the spec and the [variants](Self::variants), unless it has errors.
-    pub fn into_outline(mut self) -> Option<(Value, Option<String>)> {
-        let variants = self.variants();
-        self.errors.is_empty().then(|| (self.object["spec"].take(), variants))
     }
 
     fn name(&self) -> &str {
@@ -301,8 +287,7 @@ impl Request {
         {
             helm.remove("patches");
         }
-        let mut object =
-            Object { file: self.file, value: self.object, chart, kustomization: self.kustomization };
+        let mut object = Object { file: self.file, value: self.object, chart };
         object.set_prefix(NO_PREFIX);
         Ok(object)
     }

@@ -410,7 +410,8 @@ fn targets(facts: &Facts) -> Found {
 fn stages(facts: &Facts) -> Found {
     let cache = &facts.snapshot.cache;
     facts.need(&["Release", "ReleaseBinding"])?;
-    match objects::stages(cache, ALL) {
+    let canary = facts.need(&["Target"]).ok().and_then(|()| objects::missing_canary(cache));
+    match canary.or_else(|| objects::stages(cache, ALL)) {
         None => {
             facts.need(&["Target"]).map(|()| objects::canaries(cache).or_else(|| offline::budgets(cache)))
         }

@@ -11,6 +11,7 @@ use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_explain::advice::{Advice, DOCS};
 use solar_explain::escape::word;
+use solar_explain::triage::missing_canaries;
 
 /// The most objects that a text names for one check.
 const NAMED: usize = 5;
@@ -122,6 +123,16 @@ pub fn canaries(cache: &Cache) -> Option<DoctorFinding> {
             "Give the first stage a targetSelector that selects some of the Release's Targets, but not all.",
             "rollouts",
         )
+    })
+}
+
+/// Finds Releases whose first stage selects no Target of the fleet.
+pub fn missing_canary(cache: &Cache) -> Option<DoctorFinding> {
+    let (stage, releases) = missing_canaries(cache).pop_first()?;
+    let message =
+        format!("whose stage {stage} selects no Target of the fleet, so no canary tries a change first");
+    about(releases, "Release", &message, |_| {
+        manual("Give a Target the labels that the stage selects, or remove the stage.", "rollouts")
     })
 }
 

@@ -78,7 +78,7 @@ fn basis(snapshot: &Snapshot) -> u64 {
     let (cache, mut hasher) = (&snapshot.cache, DefaultHasher::new());
     for release in cache.releases.iter() {
         let version = cache.component_versions.get(&release.content.component_version);
-        (&release.meta.uid, version.map(|it| release.content.id(it))).hash(&mut hasher);
+        (&release.meta.uid, version.map(|it| release.wanted_id(it))).hash(&mut hasher);
         solar_explain::commits::wanted(cache, release).hash(&mut hasher);
         let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
         state.map(|it| (&it.revision, &it.stable, it.withdrawn.len())).hash(&mut hasher);

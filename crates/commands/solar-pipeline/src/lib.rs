@@ -7,7 +7,6 @@ pub mod apply;
 pub mod effect;
 pub mod fields;
 pub mod git;
-pub mod interim;
 mod orders;
 pub mod record;
 pub mod stamp;

@@ -25,13 +25,6 @@ pub struct Stamp {
     /// The pause, approvals, skips and expedite in git.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub orders: Map<String, Value>,
-    /// For the controller's kinds: the folder of the kustomization that has made it. The jobs of other sets build that, too.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub kustomization: Option<String>,
-    /// For the controller's kinds, if its commit does not show it, as with a pipe: the repository, which is empty without a
-    /// remote. The jobs of other sets cannot read the next state of such an object.
-    #[serde(default, rename = "generatedIn", skip_serializing_if = "Option::is_none")]
-    pub generated_in: Option<String>,
     /// Whether the set's files lack the object, but `--prune` has spared it. Another set may then take it over without a flag.
     #[serde(default, rename = "spared", skip_serializing_if = "std::ops::Not::not")]
     pub is_spared: bool,

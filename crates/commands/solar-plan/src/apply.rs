@@ -26,7 +26,7 @@ pub(super) fn apply(
     if let Some(stored) = stored {
         let Manifest { file, object, chart, .. } = manifest.clone();
         if let Some(Forecast { mut object, warnings }) =
-            forecast(Object { file, value: object, chart, kustomization: None }, stored)?
+            forecast(Object { file, value: object, chart }, stored)?
         {
             if object["spec"] != stored["spec"] {
                 object["metadata"]["generation"] =

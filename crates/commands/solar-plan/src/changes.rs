@@ -211,6 +211,7 @@ impl Comparison<'_> {
     ) -> Option<Change> {
         let (name, release) = (&new.release, &self.after.releases[&new.release]);
         let mut diff = self.diff(old, new, is_edited);
+        let had_stages = self.before.releases.get(name).is_some_and(|it| it.spec.rollout.is_some());
         let is_staged = if diff.is_empty() {
             diff.push(self.awaited(name, target)?);
             true
@@ -224,19 +225,21 @@ impl Comparison<'_> {
                 },
                 String::is_empty,
             );
-            is_first
-                || old.is_some_and(|old| old.release == *name && old.revision != new.revision)
-                    && stable != Some(&new.revision)
+            // An edit of a Target is a revision, too, although the Release keeps its content.
+            let is_revised = |old: &Workload| {
+                is_edited && had_stages
+                    || old.revision != new.revision
+                        && self.after.stable.get(name).or(stable) != Some(&new.revision)
+            };
+            is_first || old.is_some_and(|old| old.release == *name && is_revised(old))
         };
-        let has_stages = [self.before, self.after]
-            .iter()
-            .any(|it| it.releases.get(name).is_some_and(|it| it.spec.rollout.is_some()));
+        let has_stages = had_stages || release.spec.rollout.is_some();
         let state = release.status.as_ref().and_then(|status| status.rollout.as_ref());
-        let is_withdrawn = state.is_some_and(|state| rollout::withdrawal(state, &new.revision).is_some());
+        let is_stable = self.after.stable.get(name) == Some(&new.revision);
+        let is_withdrawn =
+            !is_stable && state.is_some_and(|state| rollout::withdrawal(state, &new.revision).is_some());
         // A new Target gets the stable revision, so no change passes the pause with it.
-        let joins_pause = old.is_none()
-            && is_paused(release)
-            && self.before.releases.get(name).is_some_and(|it| it.spec.rollout.is_some());
+        let joins_pause = old.is_none() && is_paused(release) && had_stages;
         let stages = self
             .stages
             .entry(name.clone())

@@ -11,7 +11,6 @@ mod danger;
 mod defaults;
 mod displaced;
 mod folders;
-mod interim;
 mod manifests;
 mod offline;
 mod own;
@@ -117,7 +116,6 @@ pub async fn against_cluster(
     report.groups = changes::between(&before, &after);
     report.dangers.extend(danger::moves::danger(world.cache(), &before, &after));
     report.dangers.extend(before.pulls.dangers(&after.pulls));
-    interim::describe(&world, &before, &after, &mut report);
     rollouts::describe(world.cache(), &before, &after, &mut report);
     defaults::describe(&before, &after, &mut report);
     report.doubts.extend(before.unknown_pasts(&after));

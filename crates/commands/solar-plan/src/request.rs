@@ -82,7 +82,7 @@ pub enum FailOn {
     Uninstall,
     /// A Target holds a Release instead of delivering it, or a Target that is not suspended gets no new chart
     Hold,
-    /// A running workload changes at once, although its Release has stages, several Releases with one unique name change together, or a Release with a defaults.yaml loses its stages, Safe or a kept kind
+    /// A running workload changes at once, although its Release has stages, several Releases with one unique name change together, a first stage loses its last Target in the fleet, or a Release with a defaults.yaml loses its stages, Safe or a kept kind
     Bypass,
     /// Something may change that the plan cannot show
     Doubt,

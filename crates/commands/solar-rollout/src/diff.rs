@@ -125,7 +125,8 @@ pub fn of_revision(namespace: &str, spec: &ReleaseRevisionSpec) -> Settings {
     let mut settings = Settings::new();
     if let Value::Object(mut fields) = fields {
         fields.retain(|name, value| {
-            !["releaseRef", "componentVersionRef", "componentRef", "overrides"].contains(&&**name)
+            !["releaseRef", "componentVersionRef", "componentRef", "overrides", "targetEdits"]
+                .contains(&&**name)
                 && *value != json!({})
         });
         flatten("", &fields, &mut settings);

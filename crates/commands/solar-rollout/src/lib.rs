@@ -6,7 +6,6 @@ pub mod diff;
 mod expedite;
 mod order;
 mod range;
-mod relabelled;
 mod revisions;
 mod skip;
 mod undo;
@@ -129,7 +128,9 @@ impl<'a> Subject<'a> {
             ..self.release.spec.clone()
         };
         let version = get::<ComponentVersion>(self.client, &version).await.ok()?;
-        Some(rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, spec, &version.spec)))
+        let content =
+            rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, spec, &version.spec));
+        Some(self.state().map_or(&*content, |state| state.revision_of(&content)).to_owned())
     }
 
     /// Returns whether the controller has yet to handle an undo or a resume. These need not change the generation either.

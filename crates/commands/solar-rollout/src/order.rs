@@ -152,7 +152,7 @@ impl Subject<'_> {
             Order::Pause => Ok(self.pause()),
             Order::Resume => Ok(self.resume().await),
             Order::Skip { targets } => self.skip(targets, time).await,
-            Order::Undo { to, now } => self.undo(to.as_deref(), *now).await,
+            Order::Undo { to, now } => Box::pin(self.undo(to.as_deref(), *now)).await,
             Order::UndoVersion => self.undo_version().await,
             Order::Expedite { reason } => self.expedite(reason, time).await,
         }?;
@@ -249,7 +249,7 @@ impl Subject<'_> {
         let stage =
             stage.ok_or("no stage waits for an approval: name one with --stage to approve it in advance")?;
         let mut spec = self.release.spec.rollout.clone().unwrap_or_default();
-        if spec.stages.iter().all(|known| known.name != stage) {
+        if spec.stages.iter().all(|known| known.name != stage) && awaits_approval.as_deref() != Some(stage) {
             return Err(format!("Release {} has no stage {stage}", self.name));
         }
         spec.approvals.retain(|approval| approval.revision == *revision);

@@ -191,6 +191,11 @@ fn keeping_guards(mut revision: ReleaseRevisionSpec, live: &ReleaseSpec) -> Rele
     revision
 }
 
+/// Returns the id that `revision` has without its edits of Targets.
+fn content_id(release: &ObjectName, revision: &ReleaseRevisionSpec) -> String {
+    rollout::id_of_spec(&release.namespace, &ReleaseRevisionSpec { target_edits: None, ..revision.clone() })
+}
+
 /// The stored revisions of a Release. An account that may not list them gets none.
 struct Revisions(Vec<ReleaseRevision>);
 
@@ -246,8 +251,8 @@ impl Subject<'_> {
             }
         };
         let last = rollout::CachedRollout::of(&self.release).and_then(|it| it.request);
-        let is_named = to.is_some();
-        let to = match to {
+        let reverted = if to.is_none() && now { self.reverted_edits().await } else { None };
+        let to = match to.or(reverted) {
             None => undo_under_way(state, last.as_ref(), now)
                 .and_then(
                     |it| if now && it.is_none() { revert_under_way(state, last.as_ref()) } else { Ok(it) },
@@ -285,13 +290,18 @@ impl Subject<'_> {
                 "{manager} applies Release {name}, and there is nothing to withdraw: revert the commit{faster}"
             ));
         }
-        let has_effect =
-            withdraws && (spec.chart.is_some() || manager.is_some()) || has_other_version || replaces_stable;
+        let is_for_edits = state.target_edits.is_some() && undone != id;
+        let has_effect = withdraws && (spec.chart.is_some() || manager.is_some() || is_for_edits)
+            || has_other_version
+            || replaces_stable;
+        if spec == self.release.spec && !has_effect && is_for_edits {
+            return Err(format!(
+                "Release {name} stays as it is: revision {undone} has only brought edits of Targets. Take those back on the Targets, or \
+                 add --now to give all of them their earlier values first"
+            ));
+        }
         if spec == self.release.spec && !has_effect {
             return self.without_change(id, to.is_some());
-        }
-        if !is_named && id != state.stable {
-            self.check_labels(id, &revision.release(ReleaseSpec::default())).await?;
         }
         let keeps_spec = spec == self.release.spec;
         if undone != id {
@@ -306,6 +316,10 @@ impl Subject<'_> {
             all.find(undone).map(|it| taken_back(&name.namespace, &it.spec, &revision)).unwrap_or_default();
         let is_only_version = !versions.is_empty() && taken_back.iter().all(|it| it.path == "chart.version");
         said.push(match manager.filter(|_| !is_only_version && undone != id) {
+            _ if is_for_edits && keeps_spec && taken_back.is_empty() => {
+                "The Targets keep their labels and userdata, so correct those. They start no rollout until another edit, or `rollout resume`."
+                    .to_owned()
+            }
             Some(manager) => format!("{manager} applies Release {name}, so its content stays: revert the commit."),
             None if withdraws && keeps_spec && id == state.stable && !now => {
                 format!("The spec of Release {name} is as it was, so it stays.")
@@ -331,9 +345,29 @@ impl Subject<'_> {
         said.extend(withdrawn_versions(&versions, spec.chart.as_ref()));
 
         let action = if now { Action::UndoNow } else { Action::Undo };
-        let request = is_requested.then(|| self.request(action, undone, Some(id), versions));
+        // Content that passes the stages again has the id that it has without edits of Targets.
+        let goal = if now || withdraws || revision.target_edits.is_none() {
+            id.to_owned()
+        } else {
+            content_id(name, &revision)
+        };
+        let request = is_requested.then(|| self.request(action, undone, Some(&goal), versions));
         let edits = self.edit_to(&spec).into_iter().chain(request);
         Ok(Edit::new(edits, said.join(" ")).returning_to(id, taken_back))
+    }
+
+    /// Returns the previous revision if it has brought edits of Targets, and the open one is a healthy revert to its content.
+    async fn reverted_edits(&self) -> Option<&str> {
+        let state = self.state().ok()?;
+        let is_open = state.phase == RolloutPhase::Staged
+            && state.stall.is_none()
+            && rollout::withdrawal(state, &state.revision).is_none();
+        let previous = state
+            .previous
+            .as_deref()
+            .filter(|it| is_open && *it != state.revision && !state.earlier.contains(&state.stable))?;
+        let spec = stored(self.client, &self.name, previous).await.ok()?;
+        (content_id(&self.name, &spec) == state.revision).then_some(previous)
     }
 
     /// Returns the answer to an undo to the revision `id`, which the spec already has.
@@ -419,7 +453,7 @@ impl Subject<'_> {
         let current = get::<ComponentVersion>(self.client, &version).await?;
         let now = ReleaseRevisionSpec::of(&name.name, &spec, &current.spec);
         let Some(chart) = &revision.chart else {
-            return if rollout::id_of_spec(&name.namespace, &now) == id {
+            return if content_id(name, &now) == content_id(name, revision) {
                 Ok(spec)
             } else {
                 Err(format!(

@@ -75,9 +75,9 @@ pub use release_revision::{ReleaseRevision, ReleaseRevisionSpec};
 pub use render_artifact::{ChartSignatures, RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
 pub use render_binding::{RenderBinding, RenderBindingSpec};
 pub use render_task::{
-    BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, PullOptions, ReleaseConfig, ReleaseInput,
-    Removal, RemovalRecord, RemovalStep, RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType,
-    ResolvedResourceAccess,
+    BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, EarlierReading, PullOptions,
+    ReleaseConfig, ReleaseInput, Removal, RemovalRecord, RemovalStep, RenderTask, RenderTaskSpec,
+    RenderTaskStatus, RenderTaskType, ResolvedResourceAccess,
 };
 pub use rollout::{
     Approval, Expedite, FirstInstall, Gate, Rollout, Stage, StageApproval, TargetSkip, Window,
@@ -85,7 +85,7 @@ pub use rollout::{
 pub use rollout_check::{CheckRecord, CheckReference, CheckResult, RolloutCheck, RolloutCheckSpec};
 pub use rollout_status::{
     Attempt, Blame, ExpediteRecord, Fallback, FirstTarget, PassedStages, RevisionCount, RolloutPhase,
-    RolloutStatus, StagePhase, StageRecord, StageStatus, Stall, SuspendedTarget, Withdrawal,
+    RolloutStatus, StagePhase, StageRecord, StageStatus, Stall, SuspendedTarget, TargetEdits, Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{HeldRelease, NoticedRestore, Target, TargetSpec, TargetStatus};

@@ -73,15 +73,15 @@ pub const RANGE_ANNOTATION: &str = "solar.opendefense.cloud/range";
 pub const INDEX_DIGEST_ANNOTATION: &str = "solar.opendefense.cloud/index-digest";
 /// On a Target or a Release, with any name after it: an address that the page links to, such as that of a dashboard.
 pub const LINK_ANNOTATION_PREFIX: &str = "link.solar.opendefense.cloud/";
-/// On a Release from `build` or `apply`, and on the revision that came with it: the commit, with `-dirty` if tracked files had changed.
+/// On a Release from `build` or `apply`, on a Target from `apply`, and on the revision that came with it: the commit, with `-dirty` if tracked files had changed.
 pub const SOURCE_COMMIT_ANNOTATION: &str = "solar.opendefense.cloud/source-commit";
 /// Beside [`SOURCE_COMMIT_ANNOTATION`]: the subject of the commit.
 pub const SOURCE_SUBJECT_ANNOTATION: &str = "solar.opendefense.cloud/source-subject";
 /// Beside [`SOURCE_COMMIT_ANNOTATION`]: the address of the repository, without credentials.
 pub const SOURCE_REPOSITORY_ANNOTATION: &str = "solar.opendefense.cloud/source-repository";
-/// On a Release from `apply`: the commit, and a hash of the content that it has. An edit outside git no longer fits that hash.
+/// On a Release or a Target from `apply`: the commit, and a hash of the content that it has. An edit outside git no longer fits that hash.
 pub const SOURCE_CONTENT_ANNOTATION: &str = "solar.opendefense.cloud/source-content";
-/// On a ReleaseRevision that no commit has brought: `patch` or `range`.
+/// On a ReleaseRevision that no commit has brought: `patch`, `range` or `targets`.
 pub const SOURCE_CHANGE_ANNOTATION: &str = "solar.opendefense.cloud/source-change";
 /// On a Release whose chart `build` has made: the folder, from the root of the checkout.
 pub const SOURCE_FOLDER_ANNOTATION: &str = "solar.opendefense.cloud/source-folder";

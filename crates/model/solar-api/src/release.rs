@@ -150,7 +150,8 @@ pub struct ReleaseSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
     /// How many Targets may uninstall the workload within an hour, such as `2` or `10%`. If more would, they wait for
-    /// `solar-controller confirm-removal`. The default is 0 with `Safe`, else `--max-uninstalls`, or no limit.
+    /// `solar-controller confirm-removal`. The default is 0 with `Safe`, else `--max-uninstalls`, else 0 with `targetSelector`,
+    /// or no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_share")]
     pub max_uninstalls: Option<IntOrString>,

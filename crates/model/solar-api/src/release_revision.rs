@@ -70,6 +70,9 @@ pub struct ReleaseRevisionSpec {
     pub resources: BTreeMap<String, ResourceAccess>,
     /// As in the ComponentVersion.
     pub entrypoint: Entrypoint,
+    /// A hash of the edits of Targets that it rolls out. The other fields are then those of the revision that was stable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_edits: Option<String>,
 }
 
 impl ReleaseRevisionSpec {
@@ -88,6 +91,7 @@ impl ReleaseRevisionSpec {
             component_ref: LocalReference { name: version.component() },
             resources: version.resources.clone(),
             entrypoint: version.entrypoint.clone(),
+            target_edits: None,
         }
     }
 

@@ -348,10 +348,16 @@ pub struct BootstrapRelease {
     /// What the Release takes from the Target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target_values: Option<TargetValues>,
-    /// The values from the Target as JSON text, if the entry is held and the userdata has changed since. They take the
-    /// place of `targetValues`.
+    /// The values from the Target as JSON text, if the workload keeps them although the Target has changed since. They take
+    /// the place of `targetValues`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub held_values: Option<String>,
+    /// The positions of the overrides that matched when the Target read its labels, if the revision has overrides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overrides: Option<Vec<i32>>,
+    /// What the Target has read for the revisions to which an undo can return.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub readings: Vec<EarlierReading>,
     /// The unique names of its dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<String>,
@@ -375,6 +381,9 @@ pub struct BootstrapRelease {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub max_uninstalls: Option<String>,
+    /// Whether the Release has `spec.targetSelector` and no `spec.maxUninstalls`. That limit then defaults to 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_selector: bool,
     /// `NAME:VERSION` of the workload's chart, if its Release has `spec.chart`. No Release steps back from it by itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chart: Option<String>,
@@ -405,6 +414,18 @@ pub struct BootstrapRelease {
     /// Present if the Release is unbound, and cannot be dropped yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removal: Option<Removal>,
+}
+
+/// What a Target has read from its labels and its userdata for an earlier revision.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct EarlierReading {
+    /// The id of the revision.
+    pub revision: String,
+    /// The positions of the overrides that matched.
+    pub overrides: Vec<i32>,
+    /// The values from the Target as JSON text, unless they are those of the entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub values: Option<String>,
 }
 
 /// Why a bootstrap chart still contains an unbound Release.

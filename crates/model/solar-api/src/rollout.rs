@@ -125,7 +125,8 @@ pub struct Stage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub min_targets: Option<i32>,
-    /// The shortest time between the starts of two batches, such as `15m`.
+    /// The shortest time between the starts of two batches, such as `15m`. Without it, each batch soaks as long as the first stage,
+    /// but at most for 2 minutes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub batch_interval: Option<String>,

@@ -39,7 +39,13 @@ pub struct RolloutStatus {
     /// The revision that became stable without stages, because the Targets had run it since before a rebuild.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inherited: Option<String>,
-    /// The revision of the spec, while it is being stored.
+    /// Present if the revision only rolls out edits of Targets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_edits: Option<TargetEdits>,
+    /// Whether Targets were edited within the removal delay. No batch starts meanwhile, and the edits may end a stall or a withdrawal.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub edits_rest: bool,
+    /// The next revision, while it is being stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
     /// The revision that was stable before the stable one.
@@ -155,6 +161,26 @@ pub struct RolloutStatus {
     /// The number of Targets that run the revision, and do not report its health.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_health: Option<i32>,
+}
+
+impl RolloutStatus {
+    /// Returns the revision that stands for the content with this id: the current one if it has that content.
+    pub fn revision_of<'a>(&'a self, content: &'a str) -> &'a str {
+        if self.target_edits.as_ref().is_some_and(|it| it.content == content) {
+            &self.revision
+        } else {
+            content
+        }
+    }
+}
+
+/// The edits of Targets in a revision.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct TargetEdits {
+    /// The id of the revision with the same content and no edits.
+    pub content: String,
+    /// A hash of the edits, including those that the rollout has taken along. Once they are withdrawn, only other edits start a rollout.
+    pub hash: String,
 }
 
 /// What a stage ran before its last change.

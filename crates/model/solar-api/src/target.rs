@@ -119,6 +119,9 @@ pub struct TargetStatus {
     /// The Releases whose workloads stay as they are, while the others get their changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<HeldRelease>,
+    /// The Releases with stages whose values an edit of the Target changes on its turn, as `NAMESPACE/NAME`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edited: Vec<String>,
     /// The restores that the Target has noticed. Until they are over, removals wait for a confirmation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restores: Vec<NoticedRestore>,

@@ -30,8 +30,7 @@ pub fn wanted(cache: &Cache, release: &CachedRelease) -> Option<String> {
     let version = cache.component_versions.get(release.version()?)?;
     if release.rollout.is_some() {
         // After an undo, the Release itself still names the undone commit.
-        let revision =
-            rollout::find(cache, &rollout::name(&release.meta.name, &release.content.id(version)))?;
+        let revision = rollout::find(cache, &rollout::name(&release.meta.name, &release.wanted_id(version)))?;
         // A hotfix keeps its revision when a commit brings the same content.
         let is_committed = revision.source == Some(Source::Patch) && release.is_as_committed == Some(true);
         short(if is_committed { &release.commit } else { &revision.commit }.as_deref()?)

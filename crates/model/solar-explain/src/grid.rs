@@ -121,7 +121,7 @@ impl<'s> Grid<'s> {
             let patch = Source::Patch.words().filter(|_| release.is_as_committed == Some(false));
             Column {
                 unique_name: release.status.get().effective_unique_name,
-                content: version.map(|version| release.content.id(version)),
+                content: version.map(|version| release.wanted_id(version)),
                 version: version.map(|version| label(&version.chart_version, commit.as_deref().or(patch))),
                 commit,
                 has_stages: release.rollout.is_some(),
@@ -344,6 +344,7 @@ mod tests {
                 since: None,
                 contact: Contact::Live,
                 baseline: Default::default(),
+                fresh: None,
                 has_health: true,
                 seen: Seen { checks: Checks::Workloads, ..Seen::default() },
                 report: None,

@@ -103,7 +103,7 @@ impl<'s> Change<'s> {
     fn of(cache: &Cache, release: &'s CachedRelease) -> Option<Self> {
         let (status, state) = (release.status.get(), release.rollout_state());
         let wanted =
-            cache.component_versions.get(&release.content.component_version).map(|it| release.content.id(it));
+            cache.component_versions.get(&release.content.component_version).map(|it| release.wanted_id(it));
         if status.observed_generation != Some(release.meta.generation)
             || wanted.is_none()
             || state.is_some_and(|it| Some(&it.revision) != wanted.as_ref())

@@ -23,18 +23,21 @@ const TEMPLATES: [(&str, &str); 6] = [
 ];
 
 /// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
-const SETTINGS: [&str; 17] = [
+const SETTINGS: [&str; 20] = [
     "aheadSince",
     "borrowedLabels",
     "chart",
     "dependsOn",
     "formerDependents",
+    "hasSelector",
     "inherited",
     "keep",
     "keepIsPending",
     "keptKinds",
     "maxUninstalls",
     "namespaceLabels",
+    "overrides",
+    "readings",
     "removal",
     "settingsHash",
     "takenOver",

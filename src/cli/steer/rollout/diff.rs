@@ -49,7 +49,13 @@ pub(super) async fn text(
         }
         return Ok((as_json(&fields), errors));
     }
-    let (terminal, end) = (Terminal::of_stdout(), if diff.is_empty() { ": nothing changes" } else { "" });
+    let end = match (diff.is_empty(), old.target_edits == new.target_edits) {
+        (true, true) => ": nothing changes",
+        (true, false) if review.is_some() => ": only the labels or the userdata of Targets change",
+        (true, false) => ": only the labels or the userdata of Targets change. Add --render to see how",
+        (false, _) => "",
+    };
+    let terminal = Terminal::of_stdout();
     let mut lines = vec![escape::line(&format!("Release {name} from revision {from} to {to}{end}"))];
     lines.extend(commits.text());
     let hint = if review.is_some() { "" } else { " Add --render to see how." };

@@ -93,12 +93,6 @@ pub(crate) fn files(
     if errors.is_empty() { Ok(files) } else { Err(faults(errors)) }
 }
 
-/// Returns the folders from which the chart in `folder`, which has these `entries`, takes dependencies.
-pub(crate) fn local_dependencies(context: &Context<'_>, folder: &Path, entries: &[Entry]) -> Vec<PathBuf> {
-    let (_, dependencies) = dependency::read(entries).unwrap_or_default();
-    dependencies.iter().filter_map(|it| context.root.folder(folder, it.folder()?).ok()).collect()
-}
-
 fn is_filled_secret(template: &str) -> bool {
     template.lines().any(|line| line.trim_end() == "kind: Secret")
         && template.lines().any(|line| line.starts_with("data:") || line.starts_with("stringData:"))

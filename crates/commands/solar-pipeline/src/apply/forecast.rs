@@ -29,8 +29,7 @@ pub fn forecast(mut object: Object, stored: &Value) -> Result<Option<Forecast>, 
     if let Some(url) = stored["spec"]["chart"]["url"].as_str() {
         object.keep_address(url);
     }
-    object.kustomization.clone_from(&stamp.kustomization);
-    let manifest = Manifest { key, resource: Resource::default(), object, generated_in: stamp.generated_in };
+    let manifest = Manifest { key, resource: Resource::default(), object };
     let step = step::decide(&manifest, Some(stored), &set, &Flags::default())
         .map_err(|why| format!("`apply` would refuse it, because {why}"))?;
     let sentences = [

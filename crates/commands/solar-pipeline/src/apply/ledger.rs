@@ -55,20 +55,6 @@ impl<'a> Ledger<'a> {
         Ok(Self { record: parse(set, stored.as_ref())?, stored, ..empty })
     }
 
-    /// Reads the record of another set. The inner error says why this run must do without it.
-    pub async fn peek(client: &'a Client, set: &Set) -> Result<Result<Record, String>, String> {
-        let Self { endpoint, key, .. } = Self::empty(client, set);
-        match endpoint.get().await {
-            Ok(stored) => Ok(parse(set, stored.as_ref())),
-            Err(Problem::Forbidden(_)) => {
-                Ok(Err(format!("this account may not get {key}: add that permission to its Role")))
-            }
-            Err(problem) => {
-                Err(format!("cannot tell what set {set} has yet to apply: cannot read {key}: {problem}"))
-            }
-        }
-    }
-
     /// Fails if the set is new, and one of the same name has its record in a namespace of the `manifests`. With a forgotten
     /// `--namespace`, their objects would join another set, and the pipeline would refuse them.
     pub async fn check_namesakes(&self, job: &Job<'a>, manifests: &[Manifest]) -> Result<(), String> {

@@ -41,8 +41,6 @@ pub(super) struct Manifest {
     pub key: Key,
     pub resource: Resource,
     pub object: Object,
-    /// See [`Stamp::generated_in`](crate::stamp::Stamp::generated_in).
-    pub generated_in: Option<String>,
 }
 
 impl Manifest {
@@ -141,8 +139,7 @@ pub(super) async fn all(
             key.namespace.clear();
             fields::remove(&mut object.value, &["metadata", "namespace"]);
         }
-        let (place, manifest) =
-            ((rank(&key), key.clone()), Manifest { key, resource, object, generated_in: None });
+        let (place, manifest) = ((rank(&key), key.clone()), Manifest { key, resource, object });
         let twin = all.get(&place).map(|it| &it.object.file);
         errors.extend(
             twin.map(|file| manifest.error(format!("it is also in {file}: remove or rename one of them"))),

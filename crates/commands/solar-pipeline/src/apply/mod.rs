@@ -8,13 +8,11 @@ mod difference;
 mod forecast;
 mod guard;
 mod history;
-mod interim;
 mod ledger;
 mod manifest;
 mod moves;
 mod order;
 mod origin;
-mod other_sets;
 mod pruning;
 mod spare;
 mod step;
@@ -80,9 +78,6 @@ pub struct Flags {
     /// Change the address of the charts of connected clusters, each of which then needs `connect`
     #[arg(long)]
     pub allow_move: bool,
-    /// Apply although Targets may run neither the old nor the new state of a Release until their stage, or the job of another set
-    #[arg(long)]
-    pub allow_mixed_state: bool,
     /// Whether the set's namespace only comes from the context.
     #[arg(skip)]
     pub is_namespace_implied: bool,
@@ -192,7 +187,7 @@ impl Job<'_> {
             self.unless_cancelled(self.read(objects.map_err(Failure::Invalid)?, &before)).await??;
         self.unless_cancelled(ledger.check_namesakes(self, &manifests)).await??;
         let work = self
-            .unless_cancelled(Work::checked(self, &manifests, &survey, &before))
+            .unless_cancelled(Work::checked(self, &manifests, &survey))
             .await?
             .map_err(Failure::Invalid)?;
         let changes = self.unless_cancelled(Box::pin(work.changes(&before))).await??;
@@ -260,11 +255,10 @@ impl Job<'_> {
             if let Some(url) = survey.stored.get(key).and_then(|it| it["spec"]["chart"]["url"].as_str()) {
                 object.keep_address(url);
             }
-            if key.own_kind() == Some("Release") {
+            if matches!(key.own_kind(), Some("Release" | "Target")) {
                 self.origin.annotate(&mut object.value);
             }
         }
-        self.origin.mark_generated(&mut manifests, &survey.stored).await?;
         Ok((manifests, survey))
     }
 

@@ -1,17 +1,16 @@
 //! Where the files of a run come from.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use solar_build::Reads;
 use solar_core::rollout::source::DIRTY;
 
-use super::manifest::{COMMIT, Manifest};
+use super::manifest::COMMIT;
 use crate::fields;
 use crate::git::{self, Checkout, Edit};
-use crate::record::{Key, Run};
-use crate::stamp::Stamp;
+use crate::record::Run;
 
 /// The checkout, the commit and the paths of a run.
 #[derive(Clone, Debug, Default)]
@@ -34,8 +33,6 @@ pub struct Origin {
     pub files: Vec<PathBuf>,
     /// Whether they are read with `-R`.
     pub is_recursive: bool,
-    /// The paths on which their build depends.
-    pub read: Reads,
 }
 
 impl Origin {
@@ -59,8 +56,7 @@ impl Origin {
             format!("{}{depth}", shown(path.canonicalize().as_ref().unwrap_or(path)))
         };
         let paths = files.iter().map(recorded).collect();
-        let plain =
-            Self { paths, files: files.to_vec(), is_recursive, read: read.clone(), ..Self::default() };
+        let plain = Self { paths, files: files.to_vec(), is_recursive, ..Self::default() };
         let Some(checkout) = checkout else { return Ok(plain) };
 
         // Jobs leave files such as plan.md in the checkout, and other code shares the repository.
@@ -79,50 +75,18 @@ impl Origin {
         Ok(Self { checkout: Some(checkout), commit, subject, address, uncommitted, repository, ..plain })
     }
 
-    /// Names the commit in the manifest of a Release, if there is one.
-    pub(super) fn annotate(&self, release: &mut Value) {
+    /// Names the commit in the manifest of a Release or a Target, if there is one.
+    pub(super) fn annotate(&self, object: &mut Value) {
         let Some(commit) = &self.commit else { return };
         let commit = format!("{commit}{}", if self.uncommitted.is_some() { DIRTY } else { "" });
         for (key, text) in
             COMMIT.into_iter().zip([Some(&commit), self.subject.as_ref(), self.address.as_ref()])
         {
             match text {
-                Some(text) => release["metadata"]["annotations"][key] = text.as_str().into(),
-                None => drop(fields::remove(release, &["metadata", "annotations", key])),
+                Some(text) => object["metadata"]["annotations"][key] = text.as_str().into(),
+                None => drop(fields::remove(object, &["metadata", "annotations", key])),
             }
         }
-    }
-
-    /// Marks the `manifests` that the commit does not show: it lacks their files, or their kustomization may have read an
-    /// uncommitted edit. In the second case, an unchanged `stored` object stays unmarked, to avoid a write.
-    pub(super) async fn mark_generated(
-        &self,
-        manifests: &mut [Manifest],
-        stored: &BTreeMap<Key, Value>,
-    ) -> Result<(), String> {
-        let may_lack = self.commit.is_some() && (self.read.has_generated || self.uncommitted.is_some());
-        let Some(checkout) = self.checkout.as_ref().filter(|_| may_lack) else { return Ok(()) };
-        let committed: BTreeSet<_> =
-            checkout.files("HEAD").await?.iter().map(|it| checkout.top.join(it)).collect();
-        for manifest in manifests {
-            let Manifest { key, object, .. } = &*manifest;
-            let start = if object.kustomization.is_some() { &checkout.top } else { Path::new(".") };
-            let is_lacking = !start.join(&object.file).canonicalize().is_ok_and(|it| committed.contains(&it));
-            let stays_unmarked = |it: Stamp| {
-                it.generated_in.is_none()
-                    && it.kustomization == object.kustomization
-                    && it.manifest == manifest.hash()
-            };
-            // The annotations of a Release already say that its commit was dirty.
-            let may_be_edited = self.uncommitted.is_some()
-                && object.kustomization.is_some()
-                && key.kind != "Release"
-                && !stored.get(key).and_then(Stamp::of).is_some_and(stays_unmarked);
-            if is_lacking || may_be_edited {
-                manifest.generated_in = Some(self.repository.clone().unwrap_or_default());
-            }
-        }
-        Ok(())
     }
 
     /// Returns the commit, if it has exactly these files.

@@ -10,7 +10,6 @@ use solar_fleet::Raw;
 
 use super::api::{Mode, WIDTH};
 use super::manifest::{Manifest, is_crd, rank};
-use super::other_sets::OtherSets;
 use super::step::{self, Action, Step};
 use super::survey::{Leftover, Survey, is_being_pruned, is_terminating};
 use super::{Job, Line, history, write};
@@ -55,7 +54,6 @@ impl<'a> Work<'a> {
         job: &'a Job<'a>,
         manifests: &'a [Manifest],
         survey: &'a Survey,
-        record: &Record,
     ) -> Result<Self, Vec<String>> {
         let (mut work, mut errors) = (
             Self { job, items: Vec::new(), leftovers: &survey.leftovers },
@@ -77,11 +75,6 @@ impl<'a> Work<'a> {
         errors.extend(failures.collect::<Vec<_>>().await);
         if errors.is_empty() && !job.flags.allow_move {
             errors.extend(super::moves::refusal(job.client, &work.edits()).await);
-        }
-        if errors.is_empty() && !job.flags.allow_mixed_state {
-            errors.extend(
-                super::interim::refusals(job, OtherSets::new(job, record, manifests), &work.edits()).await,
-            );
         }
         // One mistake stops the whole run, because half a commit was never reviewed.
         if errors.is_empty() { Ok(work) } else { Err(errors) }

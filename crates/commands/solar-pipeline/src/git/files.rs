@@ -5,12 +5,11 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
-use solar_build::is_manifest;
 use solar_process::Failure;
 
 use super::Checkout;
 
-/// How many words or files one call of `git grep` gets.
+/// How many words one call of `git grep` gets.
 const MAX_WORDS: usize = 500;
 
 /// A path that git reports as different from HEAD, or as neither tracked nor ignored.
@@ -108,62 +107,7 @@ impl Checkout {
         if path.exists() {
             return Ok(solar_input::text(&path).ok());
         }
-        self.text_in("HEAD", file).await
-    }
-
-    /// Returns the disk, unless that may lack files of HEAD. A search of the commit makes a partial clone download them.
-    pub(crate) async fn whole_tree(&self) -> Result<Tree, String> {
-        let setting =
-            self.ask(async |git| git.ask(&["config", "--bool", "core.sparseCheckout"]).await).await?;
-        Ok(if setting.as_deref() == Some("true") { Tree::Commit } else { Tree::Disk })
-    }
-
-    /// Returns the files of `commit`, from the top.
-    pub(crate) async fn files(&self, commit: &str) -> Result<Vec<String>, String> {
-        let list = ["ls-tree", "-r", "-z", "--name-only", commit];
-        let listed = self.ask(async |git| git.ask(&list).await).await?.unwrap_or_default();
-        Ok(listed.split_terminator('\0').map(str::to_owned).collect())
-    }
-
-    /// Returns the last commit of the branch itself that has changed one of the `paths`.
-    pub(crate) async fn last_change(&self, paths: &[&str]) -> Result<Option<String>, String> {
-        let list =
-            [&["--literal-pathspecs", "rev-list", "-1", "--first-parent", "HEAD", "--"], paths].concat();
-        Ok(self.ask(async |git| git.ask(&list).await).await?.filter(|it| !it.is_empty()))
-    }
-
-    /// Returns the files that differ between two commits, from the top.
-    pub(crate) async fn changed(&self, earlier: &str, later: &str) -> Result<Vec<String>, String> {
-        let diff = ["diff-tree", "-r", "-z", "--name-only", "--no-renames", earlier, later, "--"];
-        let changed = self.ask(async |git| git.ask(&diff).await).await?.unwrap_or_default();
-        Ok(changed.split_terminator('\0').map(str::to_owned).collect())
-    }
-
-    /// Returns the manifest files that differ between the commit `base` and HEAD, and have one of the `words` in `commit`.
-    pub(crate) async fn changed_with(
-        &self,
-        base: &str,
-        commit: &str,
-        words: &[&str],
-    ) -> Result<Vec<String>, String> {
-        let changed = self.changed(base, "HEAD").await?;
-        let changed: Vec<_> =
-            changed.iter().map(String::as_str).filter(|it| is_manifest(Path::new(it))).collect();
-        let mut found = Vec::new();
-        for files in changed.chunks(MAX_WORDS) {
-            let mut search = vec!["--literal-pathspecs", "grep", "-z", "-l", "-w", "-F", "--no-color"];
-            search.extend(
-                words.iter().flat_map(|it| ["-e", it]).chain([commit, "--"]).chain(files.iter().copied()),
-            );
-            let listed = self.ask(async |git| git.ask(&search).await).await?.unwrap_or_default();
-            found.extend(listed.split('\0').filter_map(|it| Some(it.split_once(':')?.1.to_owned())));
-        }
-        Ok(found)
-    }
-
-    /// Returns the text of `file` in `commit`. `None` if it is no text.
-    pub(crate) async fn text_in(&self, commit: &str, file: &Path) -> Result<Option<String>, String> {
-        let name = format!("{commit}:{}", file.display());
+        let name = format!("HEAD:{}", file.display());
         let bytes = self.ask(async |git| git.run(&["cat-file", "blob", &name]).await).await?;
         Ok(solar_input::decode(&bytes).ok())
     }

@@ -2,7 +2,6 @@
 
 mod branches;
 mod files;
-mod push;
 mod reverts;
 
 use std::path::{Path, PathBuf};

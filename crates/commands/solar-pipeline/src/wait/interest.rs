@@ -25,6 +25,8 @@ pub(super) enum Way {
     Removal,
     /// Its charts may change, although the Release does not.
     Surroundings,
+    /// Its Target is edited. With stages, that becomes a revision.
+    Edit,
     /// Its charts stay the same, but may have been waiting for credentials.
     Access,
 }
@@ -133,7 +135,10 @@ impl Rule<'_> {
             (Reach::Labels(earlier), _) => target.map_or(&[], |it| of_labels(cache, release, it, earlier)),
             (Reach::Userdata(keys), _) => {
                 let is_read = |content| keys.iter().any(|key| reads(content, "userdata", key));
-                when(target.is_some_and(|it| contents(cache, release, it).any(is_read)), &[Way::Surroundings])
+                when(
+                    target.is_some_and(|it| contents(cache, release, it).any(is_read)),
+                    &[Way::Surroundings, Way::Edit],
+                )
             }
             _ => &[],
         }
@@ -203,7 +208,9 @@ fn of_labels(
     let name = &target.meta.name;
     let mut pulls =
         registry_binding::over(cache, &name.namespace).filter(|it| may_serve(cache, &it.registry, release));
-    let is_changed = contents(cache, release, target).any(differs)
-        || pulls.any(|it| it.targets.may_include(name, &old) != it.targets.may_include(name, now));
+    if contents(cache, release, target).any(differs) {
+        return &[Way::Surroundings, Way::Edit];
+    }
+    let is_changed = pulls.any(|it| it.targets.may_include(name, &old) != it.targets.may_include(name, now));
     if is_changed { &[Way::Surroundings] } else { &[] }
 }

@@ -60,11 +60,14 @@ type Found = (WorkloadProgress, Arc<str>);
 
 /// One workload on one Target.
 #[derive(Clone, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(super) struct Mark {
     pub standing: WorkloadProgress,
     pub why: Arc<str>,
     /// Whether the change passes the stages, so that their budgets apply.
     pub is_content: bool,
+    /// Whether an edit of its Target waits for its turn.
+    pub is_edited: bool,
     /// Whether it has passed `gate: Rendered`.
     pub is_rendered: bool,
     /// Whether a suspension keeps the change away. `why` then ends with the command that resumes the Target.
@@ -141,7 +144,11 @@ struct Site<'a> {
 impl Site<'_> {
     fn mark(&self, release: &ObjectName, ways: &Ways) -> Option<Mark> {
         let (name, delivery) = (&self.target.meta.name, self.deliveries.get(release));
-        let (is_content, mut is_rendered) = (ways.contains(&Way::Content), false);
+        let state = self.view.cache().releases.get(release).and_then(|it| it.rollout_state());
+        let is_edited = delivery.is_some_and(Delivery::is_edited) && is_affected(ways);
+        let is_revised =
+            is_edited || ways.contains(&Way::Edit) && state.is_some_and(|it| it.target_edits.is_some());
+        let (is_content, mut is_rendered) = (ways.contains(&Way::Content) || is_revised, false);
         let may_leave = ways.contains(&Way::Binding) || ways.contains(&Way::Removal);
         let is_deleted = self.view.cache().releases.get(release).is_some_and(|it| it.meta.terminating);
         let (mut standing, mut why) = match (delivery, self.view.hides(release, name)) {
@@ -174,7 +181,7 @@ impl Site<'_> {
         if is_suspended {
             why = format!("{why}. To resume the Target, run `solar-controller resume {name}`").into();
         }
-        Some(Mark { standing, why, is_content, is_rendered, is_suspended })
+        Some(Mark { standing, why, is_content, is_edited, is_rendered, is_suspended })
     }
 
     /// Returns whether new content of `release` gives this Target what it had before the commit. A cluster in contact must have reported that.
@@ -251,8 +258,8 @@ impl Site<'_> {
                 &TargetOptions::standard(),
                 self.view.now,
             );
-            // It asks for the userdata if the last chart lacks their values, which is also so while it holds their Release.
-            let Ok(plan) = plan else { return self.target.holds.is_empty() };
+            // It asks for the userdata if the last chart lacks their values, which is also so while their Release is held or edited.
+            let Ok(plan) = plan else { return self.target.holds.is_empty() && self.status.edited.is_empty() };
             let mut entries = self.bootstrap().into_iter().flat_map(|it| &it.installs);
             let sees_all =
                 entries.all(|it| cache.releases.get(&it.release()).is_some()) && self.view.hidden.is_empty();
@@ -305,6 +312,8 @@ impl Site<'_> {
             Some(pending(UNPROCESSED))
         } else if delivery.content.as_deref().zip(wanted).is_some_and(|(has, wanted)| has != wanted) {
             Some((WorkloadProgress::Absent, "The Target does not have this revision".into()))
+        } else if delivery.is_edited() && !self.target.suspended {
+            Some(pending("The workload does not have the edit of its Target yet"))
         } else if !ways.contains(&Way::Surroundings) || !delivery.is_pushed {
             None
         } else if self.target.suspended {

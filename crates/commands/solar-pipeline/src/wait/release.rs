@@ -57,8 +57,8 @@ fn prepared(view: &View<'_>, release: &CachedRelease) -> WaitState {
         .fold(WaitState::Done, WaitState::and)
 }
 
-/// Returns whether the content in the spec of `release` has passed its stages.
-fn rolled_out(view: &View<'_>, release: &CachedRelease) -> WaitState {
+/// Returns whether the content in the spec of `release` has passed its stages. `has_edits`: an edit of a Target waits for its turn.
+fn rolled_out(view: &View<'_>, release: &CachedRelease, has_edits: bool) -> WaitState {
     let Some(own) = &release.rollout else { return WaitState::Done };
     let (conditions, unseen) = (release.conditions(), WaitState::Waiting(UNPROCESSED.to_owned()));
     let Some(found) = condition::find(&conditions, rolled_out::TYPE).filter(|_| !release.is_undecided) else {
@@ -77,7 +77,15 @@ fn rolled_out(view: &View<'_>, release: &CachedRelease) -> WaitState {
         Some(state) if rollout::withdrawal(state, &state.revision).is_some() => Rollout::Withdrawn,
         Some(state) => Rollout::Open(state.stall.as_ref().map(|it| &*it.reason)),
     };
-    Stages { reason: RolloutReason::named(&found.reason), why: describe(found), rollout }.decide()
+    let edits_rest = own.state.as_ref().is_some_and(|it| it.edits_rest);
+    match (Stages { reason: RolloutReason::named(&found.reason), why: describe(found), rollout }).decide() {
+        // The edit may be the correction, and the Release may not have seen it yet.
+        WaitState::Failed(why) | WaitState::Failing(why) if has_edits && edits_rest => {
+            WaitState::Waiting(why)
+        }
+        WaitState::Failed(why) if has_edits => WaitState::Failing(why),
+        verdict => verdict,
+    }
 }
 
 /// Returns the Targets that the stages of `release` do not wait for, each with the field that says so.
@@ -288,11 +296,12 @@ fn judge_stored(view: &View<'_>, name: &ObjectName, ways: &Ways, marks: &Marks) 
         return Some(Item::from(ready));
     }
     let is_first = release.rollout_state().is_none_or(|it| it.stable.is_empty());
-    let stages = if ways.contains(&Way::Content) || is_direct && is_first {
-        rolled_out(view, release)
-    } else {
-        WaitState::Done
-    };
+    let stages =
+        if ways.contains(&Way::Content) || is_direct && is_first || marks.values().any(|it| it.is_content) {
+            rolled_out(view, release, marks.values().any(|it| it.is_edited))
+        } else {
+            WaitState::Done
+        };
     let excused = excuses(view, release, marks).filter(|_| stages == WaitState::Done).unwrap_or_default();
     let on_targets = count(&mut item, marks, &excused, stages != WaitState::Done, release.rollout.is_some());
     item.is_untested = release.rollout.is_none()
@@ -342,6 +351,7 @@ mod tests {
             ([Pending, Failed], "open", "Done"),
         ] {
             let marks = standings.map(|standing| Mark {
+                is_edited: false,
                 standing,
                 why: "".into(),
                 is_content: true,

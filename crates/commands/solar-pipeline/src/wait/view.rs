@@ -49,7 +49,7 @@ impl<'a> View<'a> {
 
     /// Returns the id of the content in the spec of `release`, if it has a version.
     pub fn wanted(&self, release: &CachedRelease) -> Option<String> {
-        Some(release.content.id(self.cache().component_versions.get(release.version()?)?))
+        Some(release.wanted_id(self.cache().component_versions.get(release.version()?)?))
     }
 
     /// Returns when the change of `release` began.

@@ -75,7 +75,6 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     report.groups = changes::between(&before, &after);
     report.dangers.extend(crate::danger::moves::danger(world.cache(), &before, &after));
     report.dangers.extend(before.pulls.dangers(&after.pulls));
-    super::interim::describe(&world, &before, &after, &mut report);
     super::rollouts::describe(world.cache(), &before, &after, &mut report);
     super::defaults::describe(&before, &after, &mut report);
     report.doubts.extend(edits.with_other_chart.iter().filter_map(|it| world.doubt(it)));

@@ -8,7 +8,7 @@ use kube::Client;
 use solar_api::{JsonObject, Release, ReleaseRevisionSpec, ReleaseSpec};
 use solar_core::charts::values::{self, PerCluster};
 use solar_core::naming::object::ObjectName;
-use solar_core::rollout::Stages;
+use solar_core::rollout::{self, Reading, Stages};
 use solar_core::targets::CachedTarget;
 use solar_review::{Job, Review, Setup, Side, Stage};
 
@@ -31,13 +31,18 @@ impl<'a> Revision<'a> {
     }
 
     /// Returns the workload of `release` on a Target, if that is known, where its Helm release has `release_name`.
+    /// What the Target has `read` replaces its present labels and userdata.
     fn side(
         &mut self,
         release: &ObjectName,
         release_name: &str,
         on: Option<(&CachedTarget, &JsonObject)>,
+        read: Option<Reading>,
     ) -> Side {
-        let merged = values::merged(&self.spec, on.map_or(&BTreeMap::new(), |(target, _)| &target.labels));
+        let merged = match &read {
+            Some(read) => values::merged_at(&self.spec, &read.overrides),
+            None => values::merged(&self.spec, on.map_or(&BTreeMap::new(), |(target, _)| &target.labels)),
+        };
         let key = (release_name.to_owned(), serde_json::json!(merged).to_string());
         let setup = self.setups.entry(key).or_insert_with(|| {
             let resource = self.stored.resources.get(&self.stored.entrypoint.resource_name);
@@ -46,7 +51,8 @@ impl<'a> Revision<'a> {
         let own = on.and_then(|(target, userdata)| {
             values::from_target(&self.per_cluster.as_ref()?.wanted_from(release, target)?, userdata).ok()
         });
-        Side { setup: setup.clone(), own: own.map(|it| serde_json::json!(it).to_string().into()) }
+        let own = own.map(|it| serde_json::json!(it).to_string().into());
+        Side { setup: setup.clone(), own: read.map_or(own, |it| it.values.as_deref().map(Into::into)) }
     }
 }
 
@@ -67,6 +73,8 @@ pub async fn of_revisions(
     let stages = release.spec.rollout.as_ref().and_then(|it| Stages::parse(it).ok());
     let first = stages.as_ref().zip(outcome.as_ref()).and_then(|(it, all)| super::first_stage(it, name, all));
     let [mut old, mut new] = revisions.map(Revision::of);
+    let old_id = rollout::id_of_spec(&name.namespace, revisions[0]);
+    let read = |target: &CachedTarget| Reading::recorded(world.as_ref()?.cache(), name, target, &old_id);
     let mut job = |workload: &str, release_name: &str, on: Option<(&CachedTarget, &JsonObject)>| Job {
         release: name.to_string(),
         workload: workload.to_owned(),
@@ -76,8 +84,8 @@ pub async fn of_revisions(
             let is_first = first.is_none_or(|first| position <= first);
             Stage { number: position + 1, name: stages.name(position).to_owned(), is_first }
         }),
-        old: Some(old.side(name, release_name, on)),
-        new: Some(new.side(name, release_name, on)),
+        old: Some(old.side(name, release_name, on, on.and_then(|it| read(it.0)))),
+        new: Some(new.side(name, release_name, on, None)),
         runs_elsewhere: false,
         residents: Arc::default(),
     };

@@ -32,7 +32,6 @@ use solar_core::target_report::address;
 use solar_core::targets::CachedTarget;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
-use solar_pipeline::interim::{Revisions, content_of};
 
 pub(super) use self::mistakes::Mistake;
 use self::previews::{Installed, Past, Previewed};
@@ -72,7 +71,6 @@ struct Objects {
     releases: BTreeMap<ObjectName, Arc<api::Release>>,
     profiles: BTreeMap<ObjectName, api::Profile>,
     userdata: BTreeMap<ObjectName, Arc<JsonObject>>,
-    revisions: Revisions,
     charts: Charts,
     /// The entrypoint of each ComponentVersion.
     entrypoints: BTreeMap<ObjectName, api::ResourceAccess>,
@@ -84,6 +82,8 @@ pub(super) struct Installations {
     pub releases: BTreeMap<ObjectName, Arc<api::Release>>,
     /// The content of each Release that has a version.
     pub revisions: BTreeMap<ObjectName, Arc<CachedRevision>>,
+    /// The id of the stable content of each Release whose stable revision is stored.
+    pub stable: BTreeMap<ObjectName, String>,
     pub pulls: Pulls,
     /// Whether it comes from files, and counts as installed everywhere.
     pub is_assumed: bool,
@@ -91,7 +91,6 @@ pub(super) struct Installations {
 
 pub(super) struct TargetOutcome {
     pub target: Arc<CachedTarget>,
-    pub userdata: Arc<JsonObject>,
     /// Where its bootstrap charts are pushed, if it has a Registry.
     pub address: Option<String>,
     /// The Releases that its bindings name.
@@ -136,7 +135,6 @@ impl Objects {
             "Target" if let Ok(api::Target { spec, .. }) = raw.parse() => {
                 self.userdata.insert(raw.name(), spec.userdata.unwrap_or_default().into());
             }
-            "ReleaseRevision" => self.revisions.extend(raw.parse().map(|it| (raw.name(), content_of(&it)))),
             "ComponentVersion" if let Ok(api::ComponentVersion { mut spec, .. }) = raw.parse() => {
                 self.entrypoints
                     .extend(spec.resources.remove(&spec.entrypoint.resource_name).map(|it| (raw.name(), it)));
@@ -197,10 +195,6 @@ impl World {
 
     pub(super) fn userdata(&self, target: &ObjectName) -> Option<&JsonObject> {
         self.objects.userdata.get(target).map(AsRef::as_ref)
-    }
-
-    pub(super) fn stored_revisions(&self) -> &Revisions {
-        &self.objects.revisions
     }
 
     /// Applies `manifests`, and returns the warnings of their merges.
@@ -289,9 +283,8 @@ impl World {
         self.earlier.get_or_insert_with(|| Decisions::of(cache, &previews));
         for Previewed { target, preview, model, taken } in previews {
             let name = target.meta.name.clone();
-            let userdata = objects.userdata.get(&name).cloned().unwrap_or_default();
             if let Installed::ToBeAssumed(all) = &mut self.installed {
-                let userdata = userdata.clone();
+                let userdata = objects.userdata.get(&name).cloned().unwrap_or_default();
                 all.insert(
                     name.clone(),
                     Past { target: target.clone(), userdata, preview: preview.clone(), model },
@@ -320,7 +313,6 @@ impl World {
                 name,
                 TargetOutcome {
                     target,
-                    userdata,
                     address,
                     bound,
                     revisions,
@@ -334,7 +326,12 @@ impl World {
                 },
             );
         }
+        let stable = objects.releases.iter().filter_map(|(name, it)| {
+            let id = &it.status.as_ref()?.rollout.as_ref()?.stable;
+            Some((name.clone(), rollout::find(cache, &rollout::name(name, id))?.content_id().to_owned()))
+        });
         Installations {
+            stable: stable.collect(),
             targets,
             releases: objects.releases.clone(),
             revisions: self.revisions(),
@@ -482,7 +479,9 @@ impl Installations {
             let state = before.releases.get(name)?.status.as_ref()?.rollout.as_ref()?;
             let has_stages = self.releases.get(name).is_some_and(|it| it.spec.rollout.is_some());
             let mut wanted = self.targets.values().flat_map(|it| &it.wanted).filter(|it| it.release == *name);
-            if let Some(it) = wanted.next().and_then(|it| rollout::withdrawal(state, &it.revision)) {
+            if let Some(it) =
+                wanted.next().and_then(|it| rollout::withdrawal(state, state.revision_of(&it.revision)))
+            {
                 let awaited =
                     if has_stages { "`rollout resume`" } else { "spec.rollout and `rollout resume`" };
                 return Some(format!(

@@ -94,6 +94,9 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
                     "keptKinds",
                     "keepIsPending",
                     "settingsHash",
+                    "overrides",
+                    "readings",
+                    "hasSelector",
                     "versionHash",
                     "withdrawnVersions",
                 ] {

@@ -167,7 +167,7 @@ fn rollout_status() -> Value {
         "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why", "chart": "c", "origin": "r4", "wasStable": true, "blame": { "version": true, "settings": true } }],
         "revisions": [{ "revision": "r2", "targets": 4, "pending": 1 }], "withoutHealth": 1,
         "soakPauseTime": "2026-01-02T03:04:05Z", "soakRepeats": 1, "stalledSeconds": 12,
-        "unproven": true, "inherited": "r0", "next": "r4", "withdrawnVersions": withdrawn_versions(),
+        "unproven": true, "inherited": "r0", "targetEdits": { "content": "r0", "hash": "0a" }, "editsRest": true, "next": "r4", "withdrawnVersions": withdrawn_versions(),
         "passed": [{ "revision": "r8", "stages": ["canary"] }],
         "replaced": ["r8"], "attempts": [{ "revision": "r2", "number": 2, "startTime": time, "keepsPasses": true }],
         "expedited": true, "expedites": [{ "entry": expedite(), "late": true }], "acceptedContent": "1.0.0 sha256:00",
@@ -203,6 +203,7 @@ fn release_revision() -> Full {
             "componentRef": { "name": "web" },
             "resources": { "chart": resource() },
             "entrypoint": { "resourceName": "chart", "type": "helm" },
+            "targetEdits": "0a",
         })),
         status: Value::Null,
         cells: json!(["web", "web-1"]),
@@ -254,6 +255,9 @@ fn bootstrap_input() -> Value {
     release["targetValues"] =
         json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" }, "lists": any() });
     release["heldValues"] = json!("{}");
+    release["overrides"] = json!([0]);
+    release["readings"] = json!([{ "revision": "r0", "overrides": [1], "values": "{}" }]);
+    release["hasSelector"] = json!(true);
     release["maxUninstalls"] = json!("10%");
     release["chart"] = json!("web:1.0.0");
     release["withdrawnVersions"] = withdrawn_versions();
@@ -524,7 +528,7 @@ fn rendering() -> Vec<Full> {
                 "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db", "running": "a", "wanted": "b" }],
                 "takeoverTime": "2026-01-02T03:04:05Z",
                 "restores": [{ "namespace": "default", "name": "last-night", "time": "2026-01-02T03:04:05Z", "over": true }],
-                "withWorkloads": ["web"], "withObjects": ["crds"], "writer": "b", "agentKey": "key", "hadReported": true,
+                "edited": ["default/web"], "withWorkloads": ["web"], "withObjects": ["crds"], "writer": "b", "agentKey": "key", "hadReported": true,
                 "observedGeneration": 1,
                 "conditions": [
                     condition("RegistryResolved", "True", "Resolved"),

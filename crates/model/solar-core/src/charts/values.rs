@@ -35,12 +35,21 @@ pub fn merge(base: &mut JsonObject, other: &JsonObject) {
 
 /// Returns the values in the release chart of a Target with these labels.
 pub fn merged(spec: &ReleaseSpec, labels: &Labels) -> JsonObject {
+    merged_at(spec, &matching(spec.overrides.iter().map(|it| &it.target_selector), labels))
+}
+
+/// Returns the values with the overrides at these `positions`.
+pub fn merged_at(spec: &ReleaseSpec, positions: &[usize]) -> JsonObject {
     let mut values = spec.values.clone().unwrap_or_default();
-    for layer in spec.overrides.iter().filter(|it| selector::matches(&it.target_selector, labels) == Ok(true))
-    {
+    for layer in positions.iter().filter_map(|at| spec.overrides.get(*at)) {
         merge(&mut values, &layer.values);
     }
     values
+}
+
+/// Returns the positions of the `selectors` that match.
+fn matching<'a>(selectors: impl Iterator<Item = &'a LabelSelector>, labels: &Labels) -> Vec<usize> {
+    selectors.enumerate().filter(|(_, it)| selector::matches(it, labels) == Ok(true)).map(|it| it.0).collect()
 }
 
 /// A part of a path.
@@ -372,6 +381,11 @@ pub fn of_entry(entry: &BootstrapRelease, userdata: &JsonObject) -> Result<Optio
     }
 }
 
+/// Returns `values` as JSON. Equal values give the same text.
+pub(crate) fn to_text(values: &JsonObject) -> Arc<str> {
+    serde_json::to_string(values).unwrap_or_default().into()
+}
+
 /// Returns whether one of the rules takes a part of the userdata.
 pub fn reads_userdata(wanted: &TargetValues) -> bool {
     wanted
@@ -404,7 +418,8 @@ pub struct PerCluster {
     pub fault: Option<String>,
     /// `spec.valuesFromTarget`.
     pub rules: Vec<ValueFromTarget>,
-    selectors: Vec<LabelSelector>,
+    /// The selector of each override.
+    pub(crate) selectors: Vec<LabelSelector>,
     /// The values of the Release and of each override, as a JSON list. Text needs far less memory than parsed values.
     layers: Box<str>,
     /// The results so far, by the overrides that apply.
@@ -437,16 +452,14 @@ impl PerCluster {
         })
     }
 
-    /// Returns the hash of [`merged`] and the limit that it exceeds, or `None` if no override applies.
-    pub fn overridden(&self, labels: &Labels) -> Option<Merged> {
-        let applying = self.applying(labels);
-        (!applying.is_empty()).then(|| self.variant(applying).merged)
+    /// Returns the hash of the values with the `applying` overrides and the limit that they exceed, or `None` without any.
+    pub fn overridden(&self, applying: &[usize]) -> Option<Merged> {
+        (!applying.is_empty()).then(|| self.variant(applying.to_vec()).merged)
     }
 
-    /// Returns the [`merged`] values, or `None` if no override applies. Each call parses all layers.
-    pub(crate) fn merged(&self, labels: &Labels) -> Option<JsonObject> {
-        let applying = self.applying(labels);
-        (!applying.is_empty()).then(|| self.merge(&applying))
+    /// Returns the values with the `applying` overrides, or `None` without any. Each call parses all layers.
+    pub(crate) fn merged(&self, applying: &[usize]) -> Option<JsonObject> {
+        (!applying.is_empty()).then(|| self.merge(applying))
     }
 
     fn merge(&self, applying: &[usize]) -> JsonObject {
@@ -456,9 +469,9 @@ impl PerCluster {
         values
     }
 
-    fn applying(&self, labels: &Labels) -> Vec<usize> {
-        let applies = |at: &usize| selector::matches(&self.selectors[*at], labels) == Ok(true);
-        (0..self.selectors.len()).filter(applies).collect()
+    /// Returns the positions of the overrides that match these labels.
+    pub fn applying(&self, labels: &Labels) -> Vec<usize> {
+        matching(self.selectors.iter(), labels)
     }
 
     fn variant(&self, applying: Vec<usize>) -> Variant {
@@ -510,7 +523,7 @@ mod tests {
             "overrides": [layer("a", json!({ "map": null, "list": [3] })), layer("b", json!({ "map": { "y": 2 } }))],
         }));
         let cached = PerCluster::of(&spec).unwrap();
-        assert_eq!(cached.overridden(&Labels::new()), None);
+        assert_eq!(cached.overridden(&[]), None);
         for (labels, expected) in [
             (&["a"][..], json!({ "map": null, "list": [3] })),
             (&["b"], json!({ "map": { "x": 1, "y": 2 }, "list": [1, 2] })),
@@ -518,7 +531,10 @@ mod tests {
         ] {
             let labels = labels.iter().map(|label| ((*label).to_owned(), "y".to_owned())).collect();
             assert_eq!(Value::from(merged(&spec, &labels)), expected);
-            assert_eq!(cached.overridden(&labels), Some((PayloadHash::of(&expected), None)));
+            assert_eq!(
+                cached.overridden(&cached.applying(&labels)),
+                Some((PayloadHash::of(&expected), None))
+            );
         }
     }
 

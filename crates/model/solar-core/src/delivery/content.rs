@@ -70,6 +70,10 @@ impl Hashed {
     }
 }
 
+fn id_of(hash: PayloadHash) -> String {
+    format!("r{}", &hash.to_hex()[..9])
+}
+
 impl Content {
     /// Returns the content of a Release in `namespace`.
     pub fn of(spec: &ReleaseSpec, namespace: &Arc<str>) -> Self {
@@ -118,7 +122,13 @@ impl Content {
     ///
     /// Ids are stored in approvals and in charts, so a field that is not set must not change them.
     pub fn id(&self, version: &CachedComponentVersion) -> String {
-        format!("r{}", &self.hash(version).to_hex()[..9])
+        id_of(self.hash(version))
+    }
+
+    /// Returns the id of the revision that has this content and `version`, and rolls out the `edits` of Targets with this hash.
+    pub fn id_with(&self, version: &CachedComponentVersion, edits: Option<&str>) -> String {
+        let content = self.hash(version);
+        id_of(edits.map_or(content, |edits| PayloadHash::of(&(content.to_hex(), edits))))
     }
 
     /// Returns the hash with which the [id](Self::id) begins. An author could find two contents with one id, but not with one hash.
@@ -187,9 +197,9 @@ impl Content {
             }
     }
 
-    /// Returns whether both give a Target with these labels the same settings and values. Their versions may differ.
-    pub(crate) fn is_like(&self, other: &Self, labels: &BTreeMap<String, String>) -> bool {
-        let [own, other] = [self, other].map(|it| {
+    /// Returns whether both have the same settings and values, each with the overrides at its positions. Their versions may differ.
+    pub(crate) fn is_like(&self, own: &[usize], other: (&Self, &[usize])) -> bool {
+        let [own, other] = [(self, own), other].map(|(it, overrides)| {
             let Self {
                 has_chart,
                 target_namespace,
@@ -203,7 +213,7 @@ impl Content {
                 memory: _,
             } = it;
             let rules = per_cluster.as_ref().map_or(&[][..], |it| &it.rules);
-            (has_chart, target_namespace, settings.as_ref().map(|it| it.hash), rules, it.values_for(labels))
+            (has_chart, target_namespace, settings.as_ref().map(|it| it.hash), rules, it.values_at(overrides))
         });
         own == other
     }
@@ -225,11 +235,26 @@ impl Content {
         self.excess.map(Excess::message).or_else(of_values).or_else(|| self.settings.as_ref()?.fault.clone())
     }
 
+    /// Returns the positions of the overrides that match these labels.
+    pub(crate) fn overrides_for(&self, labels: &BTreeMap<String, String>) -> Vec<usize> {
+        self.per_cluster.as_ref().map(|it| it.applying(labels)).unwrap_or_default()
+    }
+
+    /// Returns the number of its overrides.
+    pub(crate) fn override_count(&self) -> usize {
+        self.per_cluster.as_ref().map_or(0, |it| it.selectors.len())
+    }
+
     /// Returns the hash of the values for a Target with these labels, and why the Target can get no chart.
     pub fn values_for(&self, labels: &BTreeMap<String, String>) -> (PayloadHash, Option<String>) {
+        self.values_at(&self.overrides_for(labels))
+    }
+
+    /// Returns the same for a Target that gets the `overrides` at these positions.
+    pub(crate) fn values_at(&self, overrides: &[usize]) -> (PayloadHash, Option<String>) {
         let fault = self.fault();
         let overridden =
-            self.per_cluster.as_ref().filter(|_| fault.is_none()).and_then(|it| it.overridden(labels));
+            self.per_cluster.as_ref().filter(|_| fault.is_none()).and_then(|it| it.overridden(overrides));
         overridden.map_or((self.values, fault), |(values, excess)| (values, excess.map(Excess::message)))
     }
 

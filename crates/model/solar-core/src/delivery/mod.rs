@@ -14,5 +14,7 @@ mod state;
 mod workload;
 
 pub use content::Content;
-pub use state::{Baseline, Checks, Contact, Count, Delivery, Evidence, Facts, Finding, Pushed, Seen, State};
+pub use state::{
+    Baseline, Checks, Contact, Count, Delivery, Evidence, Facts, Finding, Fresh, Pushed, Seen, State,
+};
 pub use workload::WorkloadState;

@@ -34,6 +34,19 @@ pub struct Delivery {
     pub report: Option<i64>,
     /// What the Target knows from earlier Releases of the workload.
     pub baseline: Baseline,
+    /// What the Target would read now, if its revision has values per cluster.
+    pub fresh: Option<Fresh>,
+}
+
+/// What the revision of a Target would read from its present labels and userdata.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Fresh {
+    /// The [fingerprint](CachedTarget::inputs) of these.
+    pub inputs: u64,
+    /// The values that it would take from them, as JSON.
+    pub values: Option<Arc<str>>,
+    /// Whether that would change the values of the workload.
+    pub is_edited: bool,
 }
 
 /// What a report shows about a release, besides its state.
@@ -206,6 +219,11 @@ impl Delivery {
         Self { has_health: seen.checks != Checks::Unreported, seen, ..self }
     }
 
+    /// Returns whether an edit of the Target waits for its turn.
+    pub fn is_edited(&self) -> bool {
+        self.fresh.as_ref().is_some_and(|it| it.is_edited)
+    }
+
     /// Returns how far the content with the id `wanted` has come. A success or failure of other content does not count.
     pub fn towards(&self, wanted: Option<&str>) -> State {
         match &self.state {
@@ -227,7 +245,7 @@ impl Delivery {
     /// Returns how the Release counts this Target, if its current content has the id `wanted`.
     pub fn count(&self, wanted: Option<&str>) -> Count {
         match self.towards(wanted) {
-            State::Installed => Count::Installed,
+            State::Installed if !self.is_edited() => Count::Installed,
             State::Failed(_) | State::Obstructed(_) => Count::Failed,
             State::Suspended if self.seen.kept_failure.is_some() => Count::Failed,
             _ if self.contact == Contact::Live => Count::Installing,
@@ -484,6 +502,7 @@ mod tests {
                 seen: Seen::default(),
                 report: None,
                 baseline: Baseline::default(),
+                fresh: None,
             };
             let report = observed(chart(Installed, 4, 0), release);
             assert_eq!(delivery.with_seen(facts(&report)).has_health, expected);
@@ -668,6 +687,7 @@ mod tests {
                 seen: Seen::default(),
                 report: Some(1),
                 baseline: Baseline::default(),
+                fresh: None,
             };
             let found = [Gate::Rendered, Gate::Installed].map(|gate| delivery.before(gate, wanted).is_none());
             assert_eq!((found, delivery.count(Some(wanted))), (passes, count), "{delivery:?} {wanted}");

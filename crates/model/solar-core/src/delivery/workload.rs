@@ -33,7 +33,7 @@ impl WorkloadState {
     /// `wanted` is the id of the content that the Release asks for. Unless the Release `has_stages`, that content is on its way to all
     /// Targets.
     pub fn of(delivery: &Delivery, wanted: Option<&str>, has_stages: bool) -> Option<Self> {
-        let has_wanted = wanted.is_some() && delivery.content.as_deref() == wanted;
+        let has_wanted = wanted.is_some() && delivery.content.as_deref() == wanted && !delivery.is_edited();
         let is_silent =
             matches!(delivery.contact, Contact::Lost(silence) if silence != Silence::NeverReported);
         Some(match &delivery.state {
@@ -151,6 +151,7 @@ mod tests {
                 seen: Default::default(),
                 report: None,
                 baseline: Default::default(),
+                fresh: None,
             };
             delivery.seen.kept_failure = has("broken").then(why);
             let found = WorkloadState::of(&delivery, (!has("unresolved")).then_some("new"), !has("unstaged"));

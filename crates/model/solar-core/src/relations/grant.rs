@@ -33,7 +33,7 @@ pub fn selectable(cache: &Cache, kind: &str, namespace: &Arc<str>) -> BTreeSet<A
 }
 
 /// Returns the namespaces whose objects of `kind` may select the Targets of `namespace`.
-pub fn selecting(cache: &Cache, kind: &str, namespace: &Arc<str>) -> BTreeSet<Arc<str>> {
+pub(crate) fn selecting(cache: &Cache, kind: &str, namespace: &Arc<str>) -> BTreeSet<Arc<str>> {
     let mut found = BTreeSet::from([namespace.clone()]);
     for grant in cache.grants.by(&IndexKey::Namespace(namespace.clone())) {
         let listed = grant.from.iter().map(|from| from.namespace.as_str());

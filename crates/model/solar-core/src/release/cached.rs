@@ -8,6 +8,7 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
 
 use super::shorthand::Chart;
+use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
 use crate::naming::fit::fit;
 use crate::naming::hash::PayloadHash;
@@ -85,6 +86,12 @@ impl CachedRelease {
     /// Returns its ComponentVersion, or `None` while `spec.chart` has no version.
     pub fn version(&self) -> Option<&ObjectName> {
         self.chart.as_ref().is_none_or(|chart| chart.is_chosen).then_some(&self.content.component_version)
+    }
+
+    /// Returns the id of the revision that it asks for with `version`. That may be one with edits of Targets.
+    pub fn wanted_id(&self, version: &CachedComponentVersion) -> String {
+        let content = self.content.id(version);
+        self.rollout_state().map_or(&*content, |state| state.revision_of(&content)).to_owned()
     }
 
     /// Returns the Release as it is once its status names `version`.

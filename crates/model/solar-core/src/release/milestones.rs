@@ -103,7 +103,7 @@ pub(super) fn of(
 ) -> Vec<Milestone> {
     let version = cache.component_versions.get(&release.content.component_version);
     let version = version.filter(|_| matches!(resolved, Resolved::Found { .. }));
-    let wanted = version.map(|it| release.content.id(it));
+    let wanted = version.map(|it| release.wanted_id(it));
     let id = match &release.rollout {
         Some(_) => new.rollout.as_ref().map(|state| &state.revision),
         None => wanted.as_ref(),

@@ -67,6 +67,8 @@ pub struct Situation<'a> {
     pub targets: TargetActors,
     /// The rest of the [warm-up](super::WARM_UP) after a start.
     pub warm_in: Duration,
+    /// How long edits of Targets rest.
+    pub removal_delay: Duration,
     /// The results of earlier questions.
     pub answers: &'a Answers,
     /// The current time.

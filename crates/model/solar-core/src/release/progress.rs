@@ -15,8 +15,11 @@ use crate::delivery::reasons::RolloutReason;
 use crate::discovery::Range;
 use crate::profile;
 use crate::reporting::condition::{self, Wanted};
+use crate::rollout::edits::{self, Found, Goal};
 use crate::rollout::undone::{self, Known};
-use crate::rollout::{self, CachedRollout, Decision, Failures, Handout, Running, Sample, Stages, blame};
+use crate::rollout::{
+    self, CachedRollout, Decision, EditedTargets, Failures, Handout, Roster, Running, Sample, Stages, blame,
+};
 use crate::store::cache::Cache;
 
 /// What the actor must do before the rollout can be decided. The cache lacks the values that it takes.
@@ -24,6 +27,8 @@ use crate::store::cache::Cache;
 pub enum Question {
     /// Store the revision of the spec with this version.
     Store(Arc<CachedComponentVersion>),
+    /// Store the revision for these edits of Targets.
+    StoreEdits(EditedTargets),
     /// [Recover](rollout::recover) the revision that yields the charts of the samples, and store it.
     Recover(Arc<CachedComponentVersion>, Vec<Sample>),
 }
@@ -31,7 +36,7 @@ pub enum Question {
 /// The results of the [questions](Question) of one reconcile.
 #[derive(Clone, Debug, Default)]
 pub struct Answers {
-    /// Whether the revision of the spec was created.
+    /// Whether the next revision was created.
     pub stored: Option<Result<(), Halt>>,
     /// The id of the recovered revision.
     pub recovered: Option<Result<String, Halt>>,
@@ -97,7 +102,7 @@ pub(super) fn has_ended(
     let Some((state, version)) = rollout.state.as_ref().zip(version) else { return false };
     !release.meta.terminating
         && stored.rollout_state() == Some(state)
-        && state.revision == release.content.id(version)
+        && state.revision == release.wanted_id(version)
         && rollout::withdrawal(state, &state.revision).is_none()
         && (state.phase != RolloutPhase::Staged || rollout::has_arrived(state, &state.revision))
 }
@@ -123,7 +128,14 @@ pub(super) fn decide(
             Halt::Waits("Waits for the controller of Targets, which must run in the same process".to_owned());
         return Ok((!is_current).then(|| stays(rollout.state.clone(), &halt)));
     }
-    let progress = Progress { cache, release, rollout, answers: situation.answers, now: situation.now };
+    let progress = Progress {
+        cache,
+        release,
+        rollout,
+        answers: situation.answers,
+        removal_delay: situation.removal_delay,
+        now: situation.now,
+    };
     let mut decision = match progress.advance(resolved, memory) {
         Ok(decision) => decision,
         Err(Stop::Ask(question)) => return Err(question),
@@ -178,6 +190,7 @@ struct Progress<'a> {
     release: &'a CachedRelease,
     rollout: &'a CachedRollout,
     answers: &'a Answers,
+    removal_delay: Duration,
     now: Timestamp,
 }
 
@@ -225,14 +238,36 @@ impl Progress<'_> {
         let Some(version) = version.filter(|_| matches!(resolved, Resolved::Found { .. })) else {
             return Ok(self.without_version(stages, resolved, memory)?);
         };
-        let wanted = release.content.id(version);
+        let content = release.content.id(version);
+        memory.roster.edits.settle(now, self.removal_delay);
+        let hash = self.rollout.state.as_ref().and_then(|state| memory.roster.edits.hash(&state.stable));
+        let found = match hash.as_deref() {
+            _ if !memory.roster.has_heard_all() => Found::Unknown,
+            None => Found::None,
+            Some(_) if memory.roster.edits.rest_until.is_some() => Found::Resting,
+            Some(hash) if memory.roster.edits.is_touched => Found::Rested(hash),
+            Some(hash) => Found::Old(hash),
+        };
+        let (wanted, question) = self.wanted(&content, version, found, &memory.roster);
         if !self.is_stored(&wanted) {
-            self.answers.stored.clone().ok_or_else(|| Stop::Ask(Question::Store(version.clone())))??;
+            self.answers.stored.clone().ok_or(Stop::Ask(question))??;
             return Err(Halt::Storing(wanted).into());
         }
         let state =
             self.rollout.state.clone().map_or_else(|| self.first_state(stages, version, &wanted), Ok)?;
         let mut state = rollout::begin(state, &wanted, stages, now);
+        if wanted != content {
+            edits::record(&mut state, content, found, self.rollout.request.as_ref(), now);
+        }
+        // Only a stored state covers edits, because this decision may have to be repeated.
+        let is_covering = self.rollout.state.as_ref().is_some_and(|stored| {
+            let is_open =
+                state.phase == RolloutPhase::Staged && rollout::withdrawal(&state, &wanted).is_none();
+            stored.revision == wanted && (is_open || stored.target_edits.is_some() && wanted != state.stable)
+        });
+        if found == Found::None || is_covering && matches!(found, Found::Rested(_)) {
+            memory.roster.edits.is_touched = false;
+        }
         rollout::remnants::hold(cache, &release.meta.name, &mut state, now);
         let is_unstarted = state.stable.is_empty() && state.stage.is_none();
         if let Some(profile) = is_unstarted.then(|| profile::unfinished(cache, &release.meta.name)).flatten()
@@ -242,10 +277,59 @@ impl Progress<'_> {
         Ok(self.pass_gates(stages, state, memory))
     }
 
+    /// Returns the id of the revision for the spec's `content` and the edits that were `found`, and the question that stores it.
+    fn wanted(
+        &self,
+        content: &str,
+        version: &Arc<CachedComponentVersion>,
+        found: Found<'_>,
+        roster: &Roster,
+    ) -> (String, Question) {
+        let of_spec = |id: &str| (id.to_owned(), Question::Store(version.clone()));
+        let Some(state) = &self.rollout.state else { return of_spec(content) };
+        let find = |id: &str| rollout::find(self.cache, &rollout::name(&self.release.meta.name, id));
+        let Some(stable) = find(&state.stable).filter(|it| it.content_id() == content) else {
+            return of_spec(content);
+        };
+        match edits::goal(state, content, found) {
+            Goal::Current if self.is_stored(&state.revision) => of_spec(&state.revision),
+            Goal::Current | Goal::Stable => of_spec(&state.stable),
+            Goal::New(hash) => {
+                let id = stable.content.id_with(&stable.version, Some(hash));
+                (id, Question::StoreEdits(roster.edits.describe(stable.clone(), hash.to_owned())))
+            }
+        }
+    }
+
+    /// Lets edits that no open rollout takes along wake the Release, and keeps it from looking complete while they rest.
+    fn await_edits(&self, roster: &Roster, decision: &mut Decision) {
+        let Some(state) = &mut decision.state else { return };
+        let is_complete = state.phase == RolloutPhase::Complete;
+        state.edits_rest = roster.edits.rest_until.is_some() && !(is_complete && roster.edits.is_empty());
+        if roster.edits.is_empty() && !state.edits_rest {
+            return;
+        }
+        let has_moved = self
+            .rollout
+            .state
+            .as_ref()
+            .is_some_and(|it| (&it.revision, &it.stable) != (&state.revision, &state.stable));
+        let rest = roster.edits.rest_until.map(|end| end.duration_since(self.now).unsigned_abs());
+        let due = [decision.wake_after, rest, has_moved.then_some(Duration::ZERO)];
+        decision.wake_after = due.into_iter().flatten().min();
+        if is_complete && rest.is_some() {
+            decision.condition = RolloutReason::Progressing.condition(
+                "Targets were edited. That becomes a revision once none was edited for the removal delay",
+            );
+        }
+    }
+
     fn pass_gates(&self, stages: &Stages, state: RolloutStatus, memory: &mut Memory) -> Decision {
         memory.roster.follow(&state);
         memory.roster.update(self.cache, self.release);
+        memory.roster.edits.settle(self.now, self.removal_delay);
         let mut decision = rollout::advance(stages, state, &memory.roster, &mut memory.failures, self.now);
+        self.await_edits(&memory.roster, &mut decision);
         let (name, roster) = (&self.release.meta.name, &memory.roster);
         let known =
             |id: &str| Known::of(rollout::find(self.cache, &rollout::name(name, id)).map(AsRef::as_ref));

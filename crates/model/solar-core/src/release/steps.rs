@@ -114,7 +114,7 @@ fn profile(cache: &Cache, release: &CachedRelease) -> Option<ReleaseStep> {
 /// Returns the steps that delete the revisions, versions, copies and Components that nothing needs.
 pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCopies) -> Vec<ReleaseStep> {
     let version = cache.component_versions.get(&release.content.component_version);
-    let wanted = version.filter(|_| release.rollout.is_some()).map(|version| release.content.id(version));
+    let wanted = version.filter(|_| release.rollout.is_some()).map(|version| release.wanted_id(version));
     let revisions = rollout::unused(cache, release).into_iter();
     let revisions = revisions.filter(|it| Some(rollout::id_in(&it.name.name)) != wanted.as_deref());
     let mut steps: Vec<_> = revisions.map(ReleaseStep::DeleteRevision).collect();

@@ -126,7 +126,7 @@ fn wake_for_dependents(cache: &Cache, old: &CachedRelease, new: &CachedRelease, 
 fn has_same_rank(old: &CachedRelease, new: &CachedRelease) -> bool {
     (&old.meta.uid, &old.labels, &old.unique_name, &old.anti_affinity, old.priority)
         == (&new.meta.uid, &new.labels, &new.unique_name, &new.anti_affinity, new.priority)
-        && old.max_uninstalls == new.max_uninstalls
+        && (&old.max_uninstalls, old.selector.is_some()) == (&new.max_uninstalls, new.selector.is_some())
 }
 
 pub(crate) fn targets_of_release(cache: &Cache, release: &ObjectName, to: &mut Affected) {

@@ -82,7 +82,7 @@ pub struct InstalledRelease {
 #[derive(Debug, PartialEq, Eq)]
 struct Taken {
     /// As JSON.
-    values: Box<str>,
+    values: Arc<str>,
     /// The hash of that userdata, if it is known.
     userdata: Option<PayloadHash>,
 }
@@ -152,6 +152,11 @@ impl InstalledRelease {
         }
     }
 
+    /// Returns whether it has readings for earlier revisions.
+    pub(crate) fn has_readings(&self) -> bool {
+        self.entry.contains("\"readings\"")
+    }
+
     /// Returns when its Target took it over, or was restored to a state from before it, in seconds since 1970.
     pub fn ahead_since(&self) -> Option<i64> {
         // Most entries need not be parsed.
@@ -177,10 +182,15 @@ impl InstalledRelease {
         layout::parse_release_tag(&self.entry().tag).map(|(_, hash)| hash)
     }
 
-    /// Returns the hash of the values that it has taken from userdata, if it takes any.
-    pub(crate) fn taken_values(&self) -> Option<PayloadHash> {
-        let text = self.entry().held_values.or_else(|| Some(self.taken.as_ref()?.values.to_string()))?;
-        Some(PayloadHash::of_object(Some(&serde_json::from_str(&text).ok()?)))
+    /// Returns the values that it has taken from its Target as JSON. `None` if it takes none, or if they cannot be read.
+    pub(crate) fn taken_values(&self) -> Option<Arc<str>> {
+        if let Some(taken) = &self.taken {
+            return Some(taken.values.clone());
+        }
+        // Most entries need not be parsed.
+        let entry =
+            (!self.reads_userdata && self.entry.contains("\"targetValues\"")).then(|| self.entry())?;
+        Some(values::to_text(&values::of_entry(&entry, &JsonObject::new()).ok()??))
     }
 
     /// Returns the entry that leaves the workload as it is, in a chart with this `userdata`.
@@ -195,16 +205,18 @@ impl InstalledRelease {
     /// Returns whether it has the values that `wanted` takes from a Target with this `userdata`.
     pub fn has_values(&self, wanted: Option<&api::TargetValues>, userdata: PayloadHash) -> bool {
         let entry = self.entry();
-        let has_userdata = || self.taken.as_ref().is_some_and(|taken| taken.userdata == Some(userdata));
         entry.target_values.as_ref() == wanted
             && entry.held_values.is_none()
-            && (!self.reads_userdata || has_userdata())
+            && self.taken.as_ref().map_or(!self.reads_userdata, |taken| taken.userdata == Some(userdata))
     }
 
     /// Notes the `values` that it has taken from a Target. `userdata` is the hash of what it has read, if that is known.
     pub fn note_values(&mut self, values: &JsonObject, userdata: Option<PayloadHash>) {
-        let values = serde_json::to_string(values).unwrap_or_default().into();
-        self.taken = self.reads_userdata.then(|| Arc::new(Taken { values, userdata }));
+        let values = values::to_text(values);
+        // A chart has no `heldValues`, so its values may be others than those of the labels in `targetValues`.
+        if self.reads_userdata || self.taken_values().is_none_or(|it| it != values) {
+            self.taken = Some(Arc::new(Taken { values, userdata }));
+        }
     }
 
     /// Adds the part of the identity that the release chart contains.

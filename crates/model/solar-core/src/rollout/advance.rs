@@ -16,7 +16,6 @@ use super::records::{self, Failures};
 use super::remnants::held_for;
 use super::roster::Roster;
 use super::stages::Stages;
-use super::takeover::Findings;
 use super::tally::listed;
 use super::undone;
 use crate::delivery::State;
@@ -77,12 +76,13 @@ pub fn advance(
         stages,
         members,
         checks: &roster.open_checks,
-        findings: &roster.findings,
+        roster,
         failures,
         skipped,
         now,
         state,
         batch: BTreeSet::new(),
+        retried: BTreeSet::new(),
         late: BTreeSet::new(),
         empty_stages: Vec::new(),
         due: None,
@@ -93,7 +93,7 @@ pub fn advance(
     }
     condition.message.push_str(&roster.suspended.remark());
     condition.message.push_str(&super::offline::remark(&roster.offline));
-    let handout = run.handout(&condition);
+    let handout = run.handout(&condition, before.0);
     let open_checks =
         run.open_checks().filter(|_| run.unless_withdrawn().is_ok()).map(|it| it.check.clone()).collect();
     let Run { mut state, mut empty_stages, due, .. } = run;
@@ -118,7 +118,7 @@ pub(super) struct Run<'a> {
     pub members: &'a [Members],
     /// By stage, the checks that have not passed.
     pub checks: &'a [Vec<Open>],
-    pub findings: &'a Findings,
+    pub roster: &'a Roster,
     /// By stage.
     pub records: Vec<StageRecord>,
     pub failures: &'a mut Failures,
@@ -126,6 +126,8 @@ pub(super) struct Run<'a> {
     pub state: RolloutStatus,
     /// The Targets of the batches that this decision starts.
     pub batch: BTreeSet<&'a ObjectName>,
+    /// The Targets that read their edits without waiting for the others of their stage.
+    pub retried: BTreeSet<&'a ObjectName>,
     /// The Targets whose clusters have not even tried the revision within their deadline.
     pub late: BTreeSet<&'a ObjectName>,
     pub now: Timestamp,
@@ -216,20 +218,26 @@ impl Run<'_> {
     }
 
     /// A pause or a failure also stops the rest of a batch. Failed Targets keep trying, so that they can recover.
-    fn handout(&self, condition: &Wanted) -> Handout {
-        if self.state.phase != RolloutPhase::Staged {
-            return Handout::Only(Vec::new());
+    fn handout(&self, condition: &Wanted, before: RolloutPhase) -> Handout {
+        match (before, self.state.phase) {
+            (_, RolloutPhase::Staged) => {}
+            (RolloutPhase::Staged, RolloutPhase::Complete) => return Handout::Only(self.edited_latecomers()),
+            (RolloutPhase::Complete, _) => return Handout::Add(Vec::new()),
+            _ => return Handout::Only(Vec::new()),
         }
         let times = [&self.state.batch_time, &self.state.stall_time].into_iter().flatten();
         let began = times.map(|time| time.0.as_second()).min();
         let failed = self.failures.stages.iter().filter(|(name, stage)| {
-            match self.members[self.stages.named(stage)].all.get(*name) {
+            let at = self.stages.named(stage);
+            match self.members[at].all.get(*name) {
+                _ if self.members[at].edited.contains(*name) => false,
                 // It has lost the revision in a restart or with its binding, unless it is a new Target of that name.
-                Some(Position::Waiting(created)) => Some(*created) <= began,
+                Some(Position::Waiting(created)) => Some(*created) <= began && self.may_read(at),
                 found => matches!(found, Some(Position::Open(..))),
             }
         });
-        let names = failed.map(|(name, _)| name).chain(self.batch.iter().copied()).cloned().collect();
+        let batch = self.batch.iter().chain(&self.retried).copied();
+        let names = failed.map(|(name, _)| name).chain(batch).cloned().collect();
         if [PAUSED, WITHDRAWN].contains(&condition.reason) || self.state.stall_time.is_some() {
             Handout::Only(names)
         } else {
@@ -323,6 +331,7 @@ impl Run<'_> {
             return Ok(());
         }
         self.review_trials();
+        self.retry_edited();
         self.check_failures()?;
         self.watch_soak();
         self.unless_paused()?;
@@ -333,7 +342,10 @@ impl Run<'_> {
             let is_watched = Some(*at) == current && !self.members[*at].all.is_empty();
             // A Target that joins a stage may bring an untried change.
             let needs_trial = || self.next_trial(*at).is_ok_and(|first| !first.is_empty());
-            self.records[*at].phase == StagePhase::Passed && !is_watched && !needs_trial()
+            self.records[*at].phase == StagePhase::Passed
+                && !is_watched
+                && !needs_trial()
+                && !self.has_edits(*at)
         });
         let mut flow = open.into_iter().try_for_each(|at| self.pass(at));
         let reason = flow.as_ref().err().map(|condition| condition.reason);
@@ -438,16 +450,24 @@ impl Run<'_> {
         Ok(())
     }
 
-    fn check_approval(&mut self, at: usize) -> Flow {
-        let stage = &self.stages.list[at];
-        let mut approvals = self.stages.approvals.iter();
-        let is_approved = self.records[at].phase != StagePhase::Waiting
-            || approvals.any(|it| it.revision == self.state.revision && it.stage == stage.name);
-        if stage.is_manual && !is_approved && !self.state.expedited {
+    /// Returns whether a person has approved the revision for the stage at `at`.
+    pub(super) fn has_approval(&self, at: usize) -> bool {
+        self.stages
+            .approvals
+            .iter()
+            .any(|it| it.revision == self.state.revision && it.stage == self.stages.name(at))
+    }
+
+    pub(super) fn check_approval(&mut self, at: usize) -> Flow {
+        let (stage, loss) = (&self.stages.list[at], self.loss(at));
+        let is_due =
+            stage.is_manual && self.records[at].phase == StagePhase::Waiting && !self.state.expedited;
+        if (is_due || loss.is_some()) && !self.has_approval(at) {
             self.state.awaits_approval = Some(stage.name.clone());
             let what = format!(
-                "waits for the approval of stage {}: run `rollout approve {} --revision {}`, or add it to spec.rollout.approvals",
+                "waits for the approval of stage {}{} run `rollout approve {} --revision {}`, or add it to spec.rollout.approvals",
                 stage.name,
+                loss.as_deref().unwrap_or(":"),
                 self.state.release.as_deref().unwrap_or("RELEASE"),
                 self.state.revision
             );
@@ -458,6 +478,10 @@ impl Run<'_> {
 
     fn start(&mut self, at: usize) -> Flow {
         self.await_checks(at)?;
+        // The other half of a rename may be on its way, and then nobody has to be asked.
+        if self.loss(at).is_some() {
+            self.await_rest()?;
+        }
         self.check_approval(at)?;
         let is_new = self.records[at].phase == StagePhase::Waiting;
         self.state.stage = Some(self.stages.name(at).to_owned());

@@ -21,7 +21,7 @@ impl<'a> Run<'a> {
         })
     }
 
-    /// Waits for the interval since the last batch of the stage at `at`, and for its window.
+    /// Waits for the interval or the soak of the last batch of the stage at `at`, and for its window.
     fn await_schedule(&mut self, at: usize) -> Flow {
         let stage = &self.stages.list[at];
         let is_current = position(self.stages, &self.state) == Some(at);
@@ -38,7 +38,18 @@ impl<'a> Run<'a> {
             );
             return self.waits(RolloutReason::Progressing, &what);
         }
-        if let Some(opens) = stage.window.as_ref().and_then(|window| window.opens(self.now)) {
+        if is_current && !is_first {
+            self.soak_batch(at)?;
+        }
+        self.await_window(at)
+    }
+
+    /// Waits for the window of the stage at `at`.
+    pub(super) fn await_window(&mut self, at: usize) -> Flow {
+        let stage = &self.stages.list[at];
+        if let Some(opens) =
+            stage.window.as_ref().and_then(|it| it.opens(self.now)).filter(|_| !self.state.expedited)
+        {
             self.until(opens, SignedDuration::ZERO);
             let what =
                 format!("waits for the window of stage {} until {opens}, unless you change it", stage.name);
@@ -71,6 +82,10 @@ impl<'a> Run<'a> {
             }
             // A Target that joins the stage may bring a check with it.
             self.await_checks(at)?;
+            self.await_rest()?;
+            if self.loss(at).is_some() {
+                self.check_approval(at)?;
+            }
             if !self.state.expedited {
                 self.await_schedule(at)?;
             }

@@ -157,6 +157,7 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         stable: old.stable,
         unproven: old.unproven,
         inherited: old.inherited,
+        target_edits: old.target_edits,
         previous: old.previous,
         earlier: old.earlier,
         fallbacks: old.fallbacks,
@@ -187,7 +188,12 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
         let open = state.revision.clone();
         let has_begun = state.stage.is_some() || state.revisions.iter().any(|it| it.revision == open);
         if wanted == state.stable && has_begun {
-            withdraw(&mut state, &open, None, "The Release was set back", now);
+            let cause = if state.target_edits.is_some() {
+                "The Targets were set back"
+            } else {
+                "The Release was set back"
+            };
+            withdraw(&mut state, &open, None, cause, now);
         }
         note_passed_stages(&mut state);
         state.replaced.retain(|it| it != wanted);
@@ -195,7 +201,7 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
             state.replaced.insert(0, open);
             state.replaced.truncate(super::KEPT);
         }
-        state.open_time = None;
+        (state.open_time, state.target_edits) = (None, None);
         wanted.clone_into(&mut state.revision);
         state.records.clear();
         restart(&mut state, now);

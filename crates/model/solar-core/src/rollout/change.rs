@@ -5,9 +5,10 @@ use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
-use solar_api::{JsonObject, TargetValues};
+use solar_api::{JsonObject, TargetValues, ValueFromTarget};
 
 use super::leaves::{Layers, Leaves, fingerprint};
+use super::reading::{Reading, Readings, Records};
 use super::revision::{self, CachedRevision};
 use super::variants::Variants;
 use crate::charts::values;
@@ -21,19 +22,39 @@ use crate::targets::CachedTarget;
 /// The value that picks the variant of a chart from `build`.
 const VARIANT: &str = "variant";
 
-/// Returns whether the revisions of `release` with these `ids` give `target` the same. An unknown revision differs from all others.
+/// Returns whether `target` gets from the revisions of `release` with these `ids` what it has had from the first of them. An unknown
+/// revision differs from all others.
 pub fn are_alike(cache: &Cache, release: &ObjectName, ids: &[&str], target: &CachedTarget) -> bool {
-    let find = |id: &str| revision::find(cache, &revision::name(release, id));
-    ids.windows(2).all(|pair| {
-        pair[0] == pair[1]
-            || find(pair[0]).zip(find(pair[1])).is_some_and(|(one, other)| one.is_like(other, target))
+    if ids.iter().all(|id| *id == ids[0]) {
+        return true;
+    }
+    let found = ids.iter().map(|id| revision::find(cache, &revision::name(release, id)));
+    let Some(found) = found.collect::<Option<Vec<_>>>() else { return false };
+    let mut readings = Readings::of(cache, release, target);
+    // The cache lacks the userdata, so only the status shows that the Target would take other values.
+    if let Some(Records { has, .. }) = readings.records.as_ref().filter(|it| it.has.content.takes_values()) {
+        let wanted = has.content.per_cluster.as_ref().and_then(|it| it.wanted_from(release, target));
+        let entry = super::installed(cache, release, &target.meta.name);
+        let is_same = entry.is_some_and(|it| it.has_values(wanted.as_ref(), target.userdata));
+        readings.values.take_if(|_| !is_same && target.is_edited_for(release));
+    }
+    let before = readings.known(found[0]);
+    found[1..].iter().all(|it| {
+        let has_it = readings.records.as_ref().is_some_and(|records| records.has.id() == it.id());
+        found[0].is_like(&before, (it, &if has_it { readings.known(it) } else { readings.fresh(it) }))
     })
 }
 
 impl CachedRevision {
-    /// Returns whether both give `target` the same chart, settings and values.
-    pub(super) fn is_like(&self, other: &Self, target: &CachedTarget) -> bool {
-        self.has_chart_of(other) && self.content.is_like(&other.content, &target.labels)
+    /// Returns whether both give a Target the same chart, settings and values, each with its reading.
+    pub(crate) fn is_like(&self, own: &Reading, (other, reading): (&Self, &Reading)) -> bool {
+        self.has_chart_of(other)
+            && own.values == reading.values
+            && self.content.is_like(&own.overrides, (&other.content, &reading.overrides))
+    }
+
+    fn rules(&self) -> Option<&[ValueFromTarget]> {
+        Some(&self.content.per_cluster.as_ref()?.rules)
     }
 
     fn has_chart_of(&self, other: &Self) -> bool {
@@ -42,9 +63,9 @@ impl CachedRevision {
         own == other
     }
 
-    /// Returns the merged values of `target`, before `valuesFromTarget`.
-    fn leaves_for(&self, target: &CachedTarget) -> Leaves {
-        let merged = self.content.per_cluster.as_ref().and_then(|it| it.merged(&target.labels));
+    /// Returns the merged values with the overrides of `reading`, before `valuesFromTarget`.
+    fn leaves_for(&self, reading: &Reading) -> Leaves {
+        let merged = self.content.per_cluster.as_ref().and_then(|it| it.merged(&reading.overrides));
         merged.map_or_else(|| self.layers.base.clone(), |it| Leaves::of(&it))
     }
 
@@ -133,26 +154,39 @@ impl Step {
         after.overrides_beyond(before).chain(before.overrides_beyond(after)).cloned().collect()
     }
 
-    /// Returns the change for `target`, which is in the stage at `stage`, or `None` if both revisions give it the same.
-    pub fn change(&mut self, target: &CachedTarget, stage: usize) -> Option<Arc<Change>> {
-        let (stable, open) = (self.stable.as_deref(), &*self.open);
-        if stable.is_some_and(|it| it.is_like(open, target)) {
+    /// Returns the change for a Target of the stage at `stage`, or `None` if both revisions give it the same.
+    pub fn change(&mut self, readings: &Readings<'_>, stage: usize) -> Option<Arc<Change>> {
+        let (open, fresh) = (&*self.open, readings.fresh(&self.open));
+        let known = self.stable.as_deref().map(|it| readings.known(it));
+        let stable = self.stable.as_deref().zip(known.as_ref());
+        if stable.is_some_and(|(it, known)| it.is_like(known, (open, &fresh))) {
             return None;
         }
-        let input = |it: &CachedRevision| {
-            (it.content.values_for(&target.labels).0, it.variant_from(target, stage, &open.variants))
+        let input = |(it, reading): (&CachedRevision, &Reading)| {
+            (
+                it.content.values_at(&reading.overrides).0,
+                it.variant_from(readings.target, stage, &open.variants),
+            )
         };
-        let change = self.known.entry((stable.map(input), input(open))).or_insert_with_key(|(old, new)| {
-            let has_overrides = stable.into_iter().chain([open]).any(|it| !it.layers.overrides.is_empty());
-            let leaves = |it: Option<&CachedRevision>| {
-                it.filter(|_| has_overrides).map(|it| it.leaves_for(target)).unwrap_or_default()
+        let inputs = (stable.map(input), input((open, &fresh)));
+        let change = self.known.entry(inputs).or_insert_with_key(|(old, new)| {
+            let has_overrides =
+                self.stable.as_deref().into_iter().chain([open]).any(|it| !it.layers.overrides.is_empty());
+            let leaves = |it: Option<(&CachedRevision, &Reading)>| {
+                it.filter(|_| has_overrides).map(|(it, reading)| it.leaves_for(reading)).unwrap_or_default()
             };
-            let (before, after) = (leaves(stable), leaves(Some(open)));
-            let is_new = stable.is_none_or(|it| !it.has_chart_of(open)) || old.and_then(|it| it.1) != new.1;
+            let (before, after) = (leaves(stable), leaves(Some((open, &fresh))));
+            let is_new = stable.is_none_or(|it| !it.0.has_chart_of(open)) || old.and_then(|it| it.1) != new.1;
             let written = || after.get(VARIANT).or_else(|| open.default_variant());
             let variant = new.1.or_else(|| Some(open.variants.resolve(written()?))).filter(|_| is_new);
             Arc::new(after.since(&before).chain(variant).collect())
         });
-        Some(change.clone())
+        // Under other rules, the Target only knows its new values on its turn.
+        let taken = stable.filter(|it| it.0.rules() == open.rules()).and_then(|it| it.1.values.as_deref());
+        let Some((old, new)) = taken.zip(fresh.values.as_deref()).filter(|(old, new)| old != new) else {
+            return Some(change.clone());
+        };
+        let (old, new) = (Leaves::of_text(old), Leaves::of_text(new));
+        Some(Arc::new(new.since(&old).chain(change.parts.iter().copied()).collect()))
     }
 }

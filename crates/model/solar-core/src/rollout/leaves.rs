@@ -9,7 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
 use solar_api::{JsonObject, ReleaseSpec};
 
-pub(super) fn fingerprint(of: impl Hash) -> u64 {
+pub(crate) fn fingerprint(of: impl Hash) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one(of)
 }
 
@@ -31,6 +31,11 @@ impl Leaves {
         }
         leaves.sort_unstable();
         Self(leaves.into())
+    }
+
+    /// Returns the leaves of values that are given as JSON.
+    pub fn of_text(values: &str) -> Self {
+        Self::of(&serde_json::from_str(values).unwrap_or_default())
     }
 
     /// Returns the fingerprint of the value at a key of the top level.

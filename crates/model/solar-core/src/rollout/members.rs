@@ -50,6 +50,10 @@ pub(crate) struct Members {
     pub(super) untried: BTreeSet<ObjectName>,
     /// The Targets that are done, and do not report health.
     pub(super) without_health: BTreeSet<ObjectName>,
+    /// The Targets whose edits wait for a batch.
+    pub(super) edited: BTreeSet<ObjectName>,
+    /// The Targets that would match fewer overrides than their records list.
+    pub(super) losing: BTreeSet<ObjectName>,
     /// The ends of outages that no report has shown.
     pub(super) recoveries: BTreeMap<ObjectName, Timestamp>,
     /// The Targets on which the revision has crashed.
@@ -87,8 +91,9 @@ impl Members {
             Some(_) => drop((self.waiting.remove(name), self.open.remove(name))),
             None => {}
         }
-        self.untried.remove(name);
-        self.without_health.remove(name);
+        for names in [&mut self.untried, &mut self.without_health, &mut self.edited, &mut self.losing] {
+            names.remove(name);
+        }
         self.restarts.remove(name);
         self.recoveries.remove(name);
         self.checks.retain(|_, targets| {

@@ -11,6 +11,8 @@
 //! | `excess`, `undone` | the messages about too many failures, and about a revision that was undone |
 //! | `remnants` | withdrawn charts and values that a later revision still has |
 //! | `leaves`, `change`, `reach` | what a revision changes for each Target, and which Targets are unchanged |
+//! | `reading` | what a Target has read from its labels and its userdata |
+//! | `edits`, `safeguards` | the revisions for edits of Targets, and when a batch may read these |
 //! | `untried`, `trial` | the Targets that go first in a later stage |
 //! | `suspended` | the suspended Targets that lack a change |
 //! | `offline` | the Targets that were silent before a revision opened |
@@ -32,6 +34,7 @@ mod begin;
 pub mod blame;
 mod change;
 mod checks;
+pub(crate) mod edits;
 mod events;
 mod excess;
 mod expedite;
@@ -41,10 +44,12 @@ pub(crate) mod members;
 mod offline;
 mod pick;
 mod reach;
+pub(crate) mod reading;
 mod records;
 pub(crate) mod remnants;
 mod revision;
 mod roster;
+mod safeguards;
 mod soak;
 pub mod source;
 mod stages;
@@ -66,17 +71,21 @@ pub(crate) use begin::is_inherited;
 pub use begin::{Action, Request, begin, stage_succession, was_stable, withdrawal};
 pub use change::are_alike;
 pub(crate) use checks::open_checks;
+pub use edits::EditedTargets;
 pub use events::{announced, events};
 pub use first::{Running, Sample, recover, running};
+pub(crate) use leaves::fingerprint;
 pub use pick::{CachedRollout, Handed, installed, is_published, publish};
 pub(crate) use pick::{
     is_late, is_on_its_way, open_revision, report_request, wake_for_report, wake_passed, wake_rollouts_of,
     wake_staged,
 };
+pub use reading::Reading;
 pub use records::Failures;
 pub use remnants::{has_withdrawn_chart, remnant};
 pub use revision::{
-    CHANGE_CAUSE, CachedRevision, KEPT, change_cause, find, id_in, id_of_spec, name, objects, unused,
+    CHANGE_CAUSE, CachedRevision, KEPT, change_cause, counted_as, find, id_in, id_of_spec, name, objects,
+    unused,
 };
 pub use roster::Roster;
 pub(crate) use stages::Stage;

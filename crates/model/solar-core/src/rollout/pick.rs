@@ -15,7 +15,7 @@ use super::stored::{has_rollout, last_request, stored_state};
 use super::window::Window;
 use crate::charts::layout;
 use crate::delivery::Contact;
-use crate::naming::object::{Meta, ObjectName};
+use crate::naming::object::ObjectName;
 use crate::release::{CachedRelease, RELEASE};
 use crate::render_task::InstalledRelease;
 use crate::store::cache::Cache;
@@ -45,13 +45,22 @@ pub struct CachedRollout {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Handed {
     pub(crate) revision: String,
-    /// With their uids.
-    pub(crate) targets: BTreeMap<ObjectName, Box<str>>,
+    pub(crate) targets: BTreeMap<ObjectName, Ticket>,
+}
+
+/// The Target as its batch has found it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Ticket {
+    pub uid: Box<str>,
+    /// Its [inputs](CachedTarget::inputs), if they matter. A later edit has passed no safeguard, so it needs another batch.
+    pub inputs: Option<u64>,
 }
 
 impl Handed {
-    pub(crate) fn allows(&self, revision: &str, target: &Meta) -> bool {
-        self.revision == revision && self.targets.get(&target.name) == Some(&target.uid)
+    pub(crate) fn allows(&self, revision: &str, target: &CachedTarget) -> bool {
+        let fits =
+            |it: &Ticket| it.uid == target.meta.uid && it.inputs.is_none_or(|it| it == target.inputs());
+        self.revision == revision && self.targets.get(&target.meta.name).is_some_and(fits)
     }
 }
 
@@ -106,6 +115,16 @@ impl CachedRollout {
         self.stages.as_ref().is_ok_and(|stages| stages.are_removed)
     }
 
+    /// Returns whether a batch gives `target` the current revision. The stage alone is not enough, or a new label could get a Target
+    /// ahead of the rollout.
+    pub(crate) fn is_handed(&self, handed: Option<&Handed>, target: &CachedTarget) -> bool {
+        self.state.as_ref().is_some_and(|state| {
+            handed.is_some_and(|it| it.allows(&state.revision, target))
+                && withdrawal(state, &state.revision).is_none()
+                && !self.request.as_ref().is_some_and(|it| it.is_about_to_withdraw(state))
+        })
+    }
+
     /// Returns the id of the revision for `target`. It keeps the revision that it `has` until its batch starts, unless that
     /// is withdrawn. A new Target gets the stable revision.
     fn pick_id<'a>(
@@ -116,11 +135,7 @@ impl CachedRollout {
     ) -> Option<&'a str> {
         let has = has.map(|revision| revision::id_in(&revision.name));
         let Some(state) = &self.state else { return has };
-        // The stage alone is not enough, or a new label could get a Target ahead of the rollout.
-        let is_handed = handed.is_some_and(|it| it.allows(&state.revision, &target.meta))
-            && withdrawal(state, &state.revision).is_none()
-            && !self.request.as_ref().is_some_and(|it| it.is_about_to_withdraw(state));
-        if state.phase != RolloutPhase::Staged || is_handed {
+        if state.phase != RolloutPhase::Staged || self.is_handed(handed, target) {
             return Some(&state.revision);
         }
         let may_get = |to: &&str| {
@@ -275,7 +290,7 @@ pub fn is_published(cache: &Cache, release: &ObjectName, handed: &Arc<Handed>) -
     cache.handed.get(release).map_or(handed.targets.is_empty(), |shown| Arc::ptr_eq(shown, handed))
 }
 
-/// Lets the Targets see who may take the revision of `release`. Returns the Targets that get another revision.
+/// Lets the Targets see who may take the revision of `release`. Returns the Targets that get another revision, or read their edits.
 pub fn publish(cache: &mut Cache, release: &ObjectName, handed: &Arc<Handed>) -> Affected {
     let old = if handed.targets.is_empty() {
         cache.handed.remove(release)
@@ -283,14 +298,14 @@ pub fn publish(cache: &mut Cache, release: &ObjectName, handed: &Arc<Handed>) ->
         cache.handed.insert(release.clone(), handed.clone())
     };
     let (old, mut affected) = (old.unwrap_or_default(), Affected::new());
-    for (one, other) in [(&old, handed), (handed, &old)] {
-        for (name, uid) in &one.targets {
+    for (one, other, is_added) in [(&old, handed, false), (handed, &old, true)] {
+        for (name, ticket) in &one.targets {
             let has_it = || {
                 let has = installed(cache, release, name).and_then(|it| it.revision.as_deref());
                 has.is_some_and(|has| revision::id_in(&has.name) == one.revision)
             };
-            let is_same = one.revision == other.revision && other.targets.get(name) == Some(uid);
-            if !is_same && !has_it() {
+            let is_same = one.revision == other.revision && other.targets.get(name) == Some(ticket);
+            if !is_same && (is_added && ticket.inputs.is_some() || !has_it()) {
                 add(&mut affected, TARGET, name);
             }
         }

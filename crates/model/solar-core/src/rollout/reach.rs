@@ -7,10 +7,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
 use super::change::{Change, Step};
 use super::members::Members;
+use super::reading::Readings;
 use super::revision::CachedRevision;
 use crate::naming::object::ObjectName;
 use crate::naming::selector;
-use crate::targets::CachedTarget;
 
 /// The Targets that the open revision changes.
 #[derive(Debug)]
@@ -51,9 +51,14 @@ impl Reach {
         self.step.stable.clone()
     }
 
-    /// Returns whether the revision that `target` keeps gives it something else than the stable one.
-    pub fn is_exposed(&self, target: &CachedTarget, keeps: &CachedRevision) -> bool {
-        self.step.stable.as_ref().is_none_or(|it| !it.is_like(keeps, target))
+    pub fn open(&self) -> &CachedRevision {
+        &self.step.open
+    }
+
+    /// Returns whether the revision that a Target `keeps` gives it something else than the stable one.
+    pub fn is_exposed(&self, readings: &Readings<'_>, keeps: &CachedRevision) -> bool {
+        let stable = self.step.stable.as_ref();
+        stable.is_none_or(|it| !it.is_like(&readings.known(it), (keeps, &readings.known(keeps))))
     }
 
     pub fn remove(&mut self, name: &ObjectName) {
@@ -64,18 +69,25 @@ impl Reach {
     }
 
     /// Adds a Target of the stage at `stage`. It `keeps` a revision until its batch, if that revision is known.
-    pub fn insert(&mut self, target: &CachedTarget, stage: usize, keeps: Option<&CachedRevision>) -> Effect {
-        let name = &target.meta.name;
+    pub fn insert(
+        &mut self,
+        readings: &Readings<'_>,
+        stage: usize,
+        keeps: Option<&CachedRevision>,
+    ) -> Effect {
+        let (target, name) = (readings.target, &readings.target.meta.name);
         for (selector, selected) in &mut self.overrides {
             selected.extend((selector::matches(selector, &target.labels) == Ok(true)).then(|| name.clone()));
         }
-        if let Some(change) = self.step.change(target, stage) {
+        if let Some(change) = self.step.change(readings, stage) {
             return Effect::Changed(change);
         }
         // Only a batch brings the open revision. So a Target that returns from an abandoned one stays watched, also after a restart.
         let open = &self.step.open;
-        if !keeps.is_some_and(|it| it.id() != open.id() && it.is_like(open, target)) {
-            return Effect::Watched;
+        if !keeps.is_some_and(|it| it.id() != open.id() && readings.stays(it, open)) {
+            // A Target that has missed the stable revision has no record to compare its edit with.
+            let is_late = readings.is_edited && keeps.is_some_and(|it| it.id() != open.id());
+            return if is_late { Effect::Changed(Arc::new(Change::from_iter([]))) } else { Effect::Watched };
         }
         self.alike.insert(name.clone());
         if self.lenient.contains(&stage) { Effect::Unchanged } else { Effect::Watched }

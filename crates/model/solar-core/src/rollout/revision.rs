@@ -6,6 +6,7 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api as api;
 
+use super::begin::withdrawal;
 use super::leaves::Layers;
 use super::source::{MAX_SUBJECT, Source};
 use super::variants::Variants;
@@ -49,8 +50,10 @@ pub struct CachedRevision {
     pub(super) range: Option<Box<str>>,
     /// Its Release.
     pub release: ObjectName,
-    /// The [id](Content::id) of its content.
+    /// Its [id](Content::id_with).
     id: String,
+    /// The [id](Content::id) of its content, if it rolls out edits of Targets.
+    content_id: Option<String>,
     /// What the Release installed at that time.
     pub content: Content,
     pub(super) layers: Layers,
@@ -81,6 +84,7 @@ impl CachedRevision {
             range: None,
             release: release.meta.name.clone(),
             id,
+            content_id: None,
             content: release.content.clone(),
             layers: Layers::of(spec),
             variants: release.variants.clone(),
@@ -89,9 +93,19 @@ impl CachedRevision {
         }
     }
 
-    /// Returns the [id](Content::id) of its content.
+    /// Returns its [id](Content::id_with).
     pub fn id(&self) -> &str {
         &self.id
+    }
+
+    /// Returns the [id](Content::id) of its content. It differs from its own if it rolls out edits of Targets.
+    pub fn content_id(&self) -> &str {
+        self.content_id.as_ref().unwrap_or(&self.id)
+    }
+
+    /// Returns whether both differ at most in the edits of Targets.
+    pub(crate) fn has_content_of(&self, other: &Self) -> bool {
+        self.content_id() == other.content_id()
     }
 
     /// Returns whether both have the same version of the same chart, wherever it comes from.
@@ -101,10 +115,21 @@ impl CachedRevision {
     }
 }
 
-/// Returns the [id](Content::id) of a revision in `namespace`.
+/// Returns the id under which a Target counts that has the revision `id` of `release`. If the stable revision has only brought edits
+/// of other Targets since, that is the stable one.
+pub fn counted_as<'a>(cache: &Cache, release: &'a CachedRelease, id: &'a str) -> &'a str {
+    let is_left =
+        |it: &&api::RolloutStatus| id != it.stable && id != it.revision && withdrawal(it, id).is_none();
+    let Some(state) = release.rollout_state().filter(is_left) else { return id };
+    let [own, stable] = [id, &state.stable].map(|id| find(cache, &name(&release.meta.name, id)));
+    if own.zip(stable).is_some_and(|(own, stable)| own.has_content_of(stable)) { &state.stable } else { id }
+}
+
+/// Returns the [id](Content::id_with) of a revision in `namespace`.
 pub fn id_of_spec(namespace: &str, spec: &api::ReleaseRevisionSpec) -> String {
     let (release, version) = objects(namespace, spec);
-    Content::of(&release.spec, &namespace.into()).id(&CachedComponentVersion::from(&version))
+    let version = CachedComponentVersion::from(&version);
+    Content::of(&release.spec, &namespace.into()).id_with(&version, spec.target_edits.as_deref())
 }
 
 /// Returns the start of the annotation [`CHANGE_CAUSE`].
@@ -179,7 +204,8 @@ impl From<&api::ReleaseRevision> for CachedRevision {
             source: Source::of(&revision.metadata),
             range: annotation(&revision.metadata, api::names::RANGE_ANNOTATION),
             release: meta.name.sibling(revision.spec.release_ref.name.as_str()),
-            id: content.id(&version),
+            id: content.id_with(&version, revision.spec.target_edits.as_deref()),
+            content_id: revision.spec.target_edits.as_ref().map(|_| content.id(&version)),
             chosen: revision.spec.chart.as_ref().map(|chart| chart.version.as_str().into()),
             content,
             layers: Layers::of(&release.spec),

@@ -18,11 +18,32 @@ const FOR_ANSWERS: SignedDuration = SignedDuration::from_secs(10);
 const MAX_REPEATS: i32 = 2;
 /// Restarts within this fraction of a soak count once, so that Targets which crash together do not use up the repeats.
 const TOGETHER: i32 = 10;
+/// The longest soak of a batch. A large fleet has many.
+const FOR_BATCHES: SignedDuration = SignedDuration::from_mins(2);
 
 impl<'a> Run<'a> {
     /// Returns how long the stage at `at` soaks now. Its first Targets take the soak of the first stage.
     pub(super) fn soak_of(&self, at: usize) -> Option<SignedDuration> {
         self.stages.list[if self.records[at].first.is_empty() { at } else { 0 }].soak
+    }
+
+    /// Returns how long a batch of the stage at `at` soaks before the next one.
+    fn soak_of_batches(&self, at: usize) -> Option<SignedDuration> {
+        let stage = &self.stages.list[at];
+        let applies = stage.gate == Gate::Installed && stage.batch_interval.is_none();
+        self.stages.list[0].soak.filter(|_| applies).map(|it| it.min(FOR_BATCHES))
+    }
+
+    /// Waits after a batch is done, so that a change which fails after its first healthy report does not reach the next one.
+    pub(super) fn soak_batch(&mut self, at: usize) -> Flow {
+        let Some(soak) = self.soak_of_batches(at) else { return Ok(()) };
+        let since = self.state.soak_time.get_or_insert(Time(self.now)).0;
+        let Some(end) = self.until(since, soak) else { return Ok(()) };
+        let stage = self.stages.name(at);
+        self.waits(
+            RolloutReason::Soaking,
+            &format!("soaks in stage {stage} until its next batch at {end}, unless you set batchInterval"),
+        )
     }
 
     /// Returns the last crash in the stage at `at`.
@@ -41,7 +62,7 @@ impl<'a> Run<'a> {
         let current =
             position(self.stages, &self.state).filter(|at| self.records[*at].phase != StagePhase::Passed);
         let Some((at, Time(began))) = current.zip(self.state.soak_time.clone()) else { return };
-        let Some(soak) = self.soak_of(at) else { return };
+        let Some(soak) = self.soak_of(at).or_else(|| self.soak_of_batches(at)) else { return };
         // After a restart of the controller, the reports still cover the time until a Target is heard of.
         let interrupts = |name: &&ObjectName| self.find(name) != Some(&Position::Unheard);
         let repeats = self.state.soak_repeats.unwrap_or_default();

@@ -3,7 +3,7 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 use solar_api::names::{SOURCE_CHANGE_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_CONTENT_ANNOTATION};
-use solar_api::{Release, ReleaseSpec};
+use solar_api::{Release, ReleaseSpec, Target};
 
 use super::{CachedRevision, find, name};
 use crate::component_version::CachedComponentVersion;
@@ -29,15 +29,17 @@ pub enum Source {
     Patch,
     /// A new version within the range of an unchanged Release.
     Range,
+    /// An edit of Targets that names no commit.
+    Targets,
 }
 
 impl Source {
     /// Returns what the annotations of a revision record.
     pub fn of(metadata: &ObjectMeta) -> Option<Self> {
         let all = metadata.annotations.as_ref()?;
-        let change = all
-            .get(SOURCE_CHANGE_ANNOTATION)
-            .and_then(|text| [Self::Patch, Self::Range].into_iter().find(|it| it.change() == Some(text)));
+        let change = all.get(SOURCE_CHANGE_ANNOTATION).and_then(|text| {
+            [Self::Patch, Self::Range, Self::Targets].into_iter().find(|it| it.change() == Some(text))
+        });
         change.or_else(|| all.contains_key(SOURCE_COMMIT_ANNOTATION).then_some(Self::Commit))
     }
 
@@ -47,6 +49,7 @@ impl Source {
             Self::Commit => None,
             Self::Patch => Some("patch"),
             Self::Range => Some("range"),
+            Self::Targets => Some("targets"),
         }
     }
 
@@ -56,6 +59,7 @@ impl Source {
             Self::Commit => None,
             Self::Patch => Some("patched outside git"),
             Self::Range => Some("picked by the version range"),
+            Self::Targets => Some("Targets were edited"),
         }
     }
 }
@@ -141,6 +145,13 @@ pub fn short_commit(commit: &str) -> Option<String> {
     hash.get(..7).filter(|_| is_valid).map(|start| format!("{start}{suffix}"))
 }
 
+/// Returns the value of [`SOURCE_CONTENT_ANNOTATION`] for a `commit` that gives `target` its labels and its userdata.
+pub fn proof_of_target(commit: &str, target: &Target) -> String {
+    let labels = target.metadata.labels.clone().unwrap_or_default();
+    let userdata = target.spec.userdata.clone().unwrap_or_default();
+    format!("{commit} {:.16}", PayloadHash::of(&(labels, userdata)).to_hex())
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -164,6 +175,24 @@ mod tests {
         ] {
             let facts = Facts { commit, is_as_committed, is_taken, unedited };
             assert_eq!(decide(facts), expected, "{facts:?}");
+        }
+    }
+
+    #[test]
+    fn the_proof_of_a_target_covers_its_labels_and_its_userdata() {
+        let proof = |(labels, userdata): (&str, &str)| {
+            let spec = format!(r#"{{"renderRegistryRef": {{"name": "charts"}}, "userdata": {userdata}}}"#);
+            let text = format!(r#"{{"metadata": {{"labels": {labels}}}, "spec": {spec}}}"#);
+            proof_of_target("a", &serde_json::from_str(&text).unwrap())
+        };
+        for (one, other, is_same) in [
+            (("null", "null"), ("{}", "{}"), true),
+            (("{}", r#"{"a": {"b": 1, "c": 2}}"#), ("{}", r#"{"a": {"c": 2, "b": 1}}"#), true),
+            (("{}", r#"{"a": 1}"#), ("{}", r#"{"a": 2}"#), false),
+            ((r#"{"a": "b"}"#, "{}"), ("{}", "{}"), false),
+            ((r#"{"a": "b"}"#, "{}"), ("{}", r#"{"a": "b"}"#), false),
+        ] {
+            assert_eq!(proof(one) == proof(other), is_same, "{one:?} {other:?}");
         }
     }
 

@@ -190,6 +190,19 @@ impl Stages {
         empty.map(|at| self.name(at)).collect()
     }
 
+    /// Returns whether the first stage selects a Target of the `fleet`, which includes the Targets without this Release.
+    ///
+    /// Returns `None` if that stage has no selector, or the fleet has no Target.
+    pub fn has_canary<'a>(&self, fleet: impl Iterator<Item = &'a BTreeMap<String, String>>) -> Option<bool> {
+        let mut fleet = fleet.peekable();
+        (self.list.len() > 1 && fleet.peek().is_some()).then(|| fleet.any(|labels| self.of(labels) == 0))
+    }
+
+    /// Returns whether it is no mistake if the first stage has no Target of this Release.
+    pub fn is_canary_optional(&self) -> bool {
+        self.list[0].may_be_empty
+    }
+
     /// Returns whether one Target of the stage at `position` goes first if the earlier stages have no Target.
     pub fn replaces_canary(&self, position: usize) -> bool {
         self.list[position].gate == api::Gate::Installed
@@ -288,6 +301,25 @@ mod tests {
             let labels = [BTreeMap::from([("ring".to_owned(), "canary".to_owned())])];
             let expected = Vec::from_iter(is_named.then_some("b"));
             assert_eq!(Stages::parse(&rollout).unwrap().empty(labels.iter()), expected, "{last}");
+        }
+    }
+
+    #[test]
+    fn a_first_stage_with_a_selector_needs_a_target_in_the_fleet() {
+        let ring = |name| json!({ "name": name, "targetSelector": { "matchLabels": { "ring": name } }, "minTargets": 0 });
+        for (stages, rings, expected) in [
+            (json!([ring("canary")]), &["prod", "canary"][..], Some(true)),
+            (json!([ring("canary")]), &["prod", "canry"], Some(false)),
+            (json!([ring("test"), ring("canary")]), &["prod", "canary"], Some(false)),
+            (json!([ring("canary")]), &[], None),
+            (json!([{ "name": "all" }]), &["prod"], None),
+            (json!([]), &["prod"], None),
+        ] {
+            let parsed =
+                Stages::parse(&serde_json::from_value(json!({ "stages": stages })).unwrap()).unwrap();
+            let fleet: Vec<_> =
+                rings.iter().map(|it| BTreeMap::from([("ring".to_owned(), (*it).to_owned())])).collect();
+            assert_eq!(parsed.has_canary(fleet.iter()), expected, "{stages} {rings:?}");
         }
     }
 

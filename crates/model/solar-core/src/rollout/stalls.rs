@@ -32,6 +32,11 @@ impl<'a> Run<'a> {
         });
     }
 
+    /// Returns what a person has edited to bring the revision.
+    fn source(&self) -> &'static str {
+        if self.state.target_edits.is_some() { "the Targets" } else { "the Release" }
+    }
+
     /// Stops the rollout beyond a budget. The soak starts again afterwards.
     pub(super) fn stall<T>(&mut self, at: usize, why: &str) -> Flow<T> {
         if let Some(current) = position(self.stages, &self.state) {
@@ -75,13 +80,14 @@ impl<'a> Run<'a> {
             // After a restart, the Targets may have recovered.
             let is_known = failed.iter().any(|name| self.find(name) != Some(&Position::Unheard));
             let end = self.undo_in_time(since, is_known.then(|| excess.past()));
+            let source = self.source();
             return self
-                .stall(at, &format!("{}. Correct the Release, or run {commands}{end}", excess.present()));
+                .stall(at, &format!("{}. Correct {source}, or run {commands}{end}", excess.present()));
         }
         if let Some(check) = self.open_checks().find(|it| it.has_failed()) {
             self.state.stall_time = Some(Time(since));
             let end = self.undo_in_time(since, Some(format!("It {check}")));
-            let remedy = "Correct the Release, record another result, or run `rollout undo`";
+            let remedy = format!("Correct {}, record another result, or run `rollout undo`", self.source());
             return self.waits(RolloutReason::CheckFailed, &format!("{check}. {remedy}{end}"));
         }
         let stalled = self.now.duration_since(since).as_secs();
@@ -113,7 +119,11 @@ impl<'a> Run<'a> {
         if let Some(end) = self.until(since, delay.saturating_sub(before)) {
             return format!(". Unless it recovers, it will be withdrawn automatically at {end}");
         }
-        if let Some(cause) = cause {
+        // The correction of a failed Target gets its chance.
+        let is_edited = |name| self.members.iter().any(|it| it.edited.contains(name));
+        let is_corrected =
+            self.roster.edits.rest_until.is_some() && self.failures.stages.keys().any(is_edited);
+        if let Some(cause) = cause.filter(|_| !is_corrected) {
             let revision = self.state.revision.clone();
             withdraw(&mut self.state, &revision, None, &cause, self.now);
         }

@@ -15,6 +15,7 @@ pub fn durable(state: &RolloutStatus) -> String {
     let durable = RolloutStatus {
         records: state.records.iter().map(without_times).collect(),
         next: None,
+        edits_rest: false,
         batch_time: None,
         soak_time: None,
         soak_pause_time: None,

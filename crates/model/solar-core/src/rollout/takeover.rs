@@ -65,7 +65,7 @@ impl<'a> Run<'a> {
 
     /// Stops the stages while a Target is undecided. Its hold is no failure, and what a person accepts must start at the first stage.
     pub(super) fn await_decisions(&mut self) -> Flow {
-        let undecided = listed(self.findings.undecided.difference(&self.skipped));
+        let undecided = listed(self.roster.findings.undecided.difference(&self.skipped));
         if undecided.is_empty() {
             return Ok(());
         }
@@ -82,7 +82,7 @@ impl<'a> Run<'a> {
 
     /// Returns whether the fleet has run the revision since before the rebuild, so that its stages would protect nothing.
     pub(super) fn runs_already(&mut self) -> bool {
-        let Findings { undecided, unproven, witnesses, settled_at } = self.findings;
+        let Findings { undecided, unproven, witnesses, settled_at } = &self.roster.findings;
         let settled_at = Timestamp::from_second(*settled_at).unwrap_or(Timestamp::MAX);
         self.state.stable.is_empty()
             && undecided.is_empty()

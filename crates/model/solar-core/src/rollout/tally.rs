@@ -39,7 +39,7 @@ pub(super) fn listed<'a>(names: impl IntoIterator<Item = &'a ObjectName>) -> Str
     wording::listed(names, MAX_NAMED)
 }
 
-fn silence(state: &State) -> Option<&'static str> {
+pub(super) fn silence(state: &State) -> Option<&'static str> {
     match state {
         State::Suspended => Some("is suspended"),
         State::Rendered => Some("has no TargetReport"),
@@ -110,7 +110,7 @@ impl<'a> Run<'a> {
                     }
                     _ => true,
                 };
-                if has_failed && !failures.contains_key(name) {
+                if has_failed && !failures.contains_key(name) && !self.retried.contains(name) {
                     failures.insert(name.clone(), stage.name.clone());
                 }
             }
@@ -119,7 +119,7 @@ impl<'a> Run<'a> {
             };
             for (name, restarts) in members.restarts.iter().filter(|(_, it)| it.are_too_many(soak)) {
                 // It has recovered once it has lasted for a whole soak.
-                if self.until(restarts.last(), soak).is_some() {
+                if self.until(restarts.last(), soak).is_some() && !self.retried.contains(name) {
                     failures.entry(name.clone()).or_insert_with(|| stage.name.clone());
                 }
             }

@@ -81,8 +81,11 @@ pub(crate) fn message(
             "Its Targets return to {earlier} where that has passed their stage, or else to the stable revision"
         ),
     };
-    let remedy =
-        if matches!(own, Known::Commit(_)) { "Revert the undone commit" } else { "Change the Release" };
+    let remedy = match own {
+        Known::Commit(_) => "Revert the undone commit",
+        _ if state.target_edits.is_some() => "Correct the labels or the userdata of the Targets",
+        _ => "Change the Release",
+    };
     Some(format!("{kind} {name} {event}. {effect}. {remedy}, or {}", retry(stages)))
 }
 

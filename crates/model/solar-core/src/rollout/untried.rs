@@ -9,6 +9,7 @@ use solar_api::Gate;
 use solar_api::conditions::installed;
 
 use super::change::{Change, SURVIVAL, Step};
+use super::reading::Readings;
 use super::revision::CachedRevision;
 use super::stages::Stages;
 use crate::delivery::{Contact, Delivery, State};
@@ -138,7 +139,7 @@ pub fn forecast<'a>(
     let (mut step, mut by_stage) = (Step::new(stable, open), BTreeMap::<usize, Vec<_>>::new());
     for target in targets {
         let at = stages.of(&target.labels);
-        let change = step.change(target, at).filter(|_| !target.suspended);
+        let change = step.change(&Readings::without_entry(target), at).filter(|_| !target.suspended);
         by_stage
             .entry(at)
             .or_default()

@@ -22,11 +22,6 @@ impl Variants {
         Self(listed.map(|it| Arc::new(it.into_iter().map(entry).collect())))
     }
 
-    /// Returns whether the chart has the variant `name`, or `None` if its variants are not listed.
-    pub fn has(&self, name: &str) -> Option<bool> {
-        Some(self.0.as_ref()?.contains_key(&fingerprint(Value::from(name))))
-    }
-
     /// Returns the fingerprint of the name that a Target without the value `variant` asks for.
     pub(super) fn default_name() -> u64 {
         fingerprint(Value::from("default"))

@@ -11,6 +11,7 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
 use crate::reference_grant::CachedGrant;
 use crate::release::CachedRelease;
+use crate::rollout::CachedRevision;
 use crate::rollout::{Stages, attempts};
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
@@ -115,10 +116,11 @@ pub fn scope(content: PayloadHash, stages: Option<&Stages>, at: usize) -> String
     PayloadHash::of(&(content.to_hex(), selectors)).to_hex()[..32].to_owned()
 }
 
-/// Returns the checks that `grant` requires before `target` gets `content` with `version`.
+/// Returns the checks that `grant` requires before `target` gets `content` with `version`, as this `revision` if it has one.
 pub fn of_target<'a>(
     release: &'a CachedRelease,
     (content, version): (&'a Content, &'a CachedComponentVersion),
+    revision: Option<&'a CachedRevision>,
     grant: &'a CachedGrant,
     target: &'a CachedTarget,
 ) -> impl Iterator<Item = CheckReference> + 'a {
@@ -127,7 +129,8 @@ pub fn of_target<'a>(
     let stage = stages.map_or(RolloutCheckSpec::ALL, |stages| stages.name_in_checks(at));
     let checks = grant.checks_for(&target.labels);
     checks.map(move |name| {
-        reference(&name, &content.id(version), stage, scope(content.hash(version), stages, at))
+        let id = revision.map_or_else(|| content.id(version), |it| it.id().to_owned());
+        reference(&name, &id, stage, scope(content.hash(version), stages, at))
     })
 }
 

@@ -64,17 +64,17 @@ pub fn records(cache: &Cache, release: &ObjectName, stored: &[CheckRecord]) -> V
 pub fn open_on_targets(cache: &Cache, release: &CachedRelease, now: Timestamp) -> BTreeSet<CheckReference> {
     let name = &release.meta.name;
     let needed = |target: &Arc<CachedTarget>| {
-        let (content, version) = if let Some(rollout) = &release.rollout {
+        let (content, version, revision) = if let Some(rollout) = &release.rollout {
             let has =
                 rollout::installed(cache, name, &target.meta.name).and_then(|it| it.revision.as_deref());
             let picked = rollout::find(cache, &rollout.pick(cache, name, target, has, now)?)?;
-            (&picked.content, &*picked.version)
+            (&picked.content, &*picked.version, Some(&**picked))
         } else {
-            (&release.content, &**cache.component_versions.get(release.version()?)?)
+            (&release.content, &**cache.component_versions.get(release.version()?)?, None)
         };
         let grant =
             limits::permit(cache, name, (content, Some(version)), &target.meta.name.namespace).ok()??;
-        Some(of_target(release, (content, version), grant, target).collect::<Vec<_>>())
+        Some(of_target(release, (content, version), revision, grant, target).collect::<Vec<_>>())
     };
     let held = HoldReason::OF_CHECKS.map(|reason| IndexKey::holds(reason, name));
     let held = held.iter().flat_map(|key| cache.targets.by(key).take(MAX_TARGETS));
@@ -86,7 +86,7 @@ pub fn open_on_targets(cache: &Cache, release: &CachedRelease, now: Timestamp) -
 }
 
 fn content_id(cache: &Cache, release: &CachedRelease) -> Option<String> {
-    Some(release.content.id(cache.component_versions.get(release.version()?)?))
+    Some(release.wanted_id(cache.component_versions.get(release.version()?)?))
 }
 
 /// Returns the last revisions that have passed each check. `records` begin with the oldest. Each check counts by itself, so that a

@@ -122,6 +122,9 @@ fn next_status(
         status::of(view, owned, past, registry, examined.parts(), bootstrap_chart)
     };
     status.restores.clone_from(restores);
+    let edited = examined.releases.accepted.iter().filter(|it| it.awaits_turn(view, past));
+    status.edited = edited.map(|it| it.release.meta.name.to_string()).collect();
+    status.edited.sort();
     differences::set(view, past, examined.parts(), &mut status);
     bootstrap::record::show(view, past, &mut status);
     removing::set(view, past, next, &mut status);
@@ -130,7 +133,7 @@ fn next_status(
         rollout::report_request(view.cache, view.target).or(status.report_request_time);
     installed::set(&mut status, installed);
     if let Some(installed) = installed {
-        installed.record_contents(past, &mut status);
+        installed.record_contents(&mut status);
     }
     installed::warn_of_token(&mut status, view);
     let cause = cause::of(view, &status.conditions, examined.parts(), bootstrap_chart);
@@ -185,8 +188,9 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
     let Examined { registry, past, releases, release_charts, decided } = &examined;
     let Decided { next, timers, question, checked, .. } = decided;
     let stands_still = view.target.suspended || past.is_replaced;
+    // A Release has to learn of the edits of a suspended Target, too.
     if let Some(question) = question
-        && !stands_still
+        && (!stands_still || matches!(question, Question::Userdata(_)))
     {
         return Err(question.clone());
     }
@@ -211,7 +215,13 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
             Some(chart) => steps_to_announce(view, registry, chart, &status),
             None => status::write(view, &status).into_iter().chain(withdrawn).collect(),
         };
-        return Ok(TargetPlan { steps, deliveries, wake_after, ..TargetPlan::default() });
+        return Ok(TargetPlan {
+            checked: checked.clone(),
+            steps,
+            deliveries,
+            wake_after,
+            ..TargetPlan::default()
+        });
     }
 
     let mut steps = steps_forward(view, owned, &examined, &bootstrap_chart, &status);

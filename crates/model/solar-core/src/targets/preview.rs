@@ -130,8 +130,9 @@ pub fn preview(
         && target.former_names.is_empty()
         && !cache.has_restores();
     let limits = leaving.into_iter().filter_map(|(release, entry)| {
-        let live = cache.releases.get(&release).and_then(|it| it.max_uninstalls.as_deref());
-        let limit = limit::of(&release, live, entry, options.max_uninstalls)?.ok()?;
+        let live =
+            cache.releases.get(&release).map(|it| (it.max_uninstalls.as_deref(), it.selector.is_some()));
+        let limit = limit::of(&release, live.unwrap_or_default(), entry, options.max_uninstalls)?.ok()?;
         Some((release, limit))
     });
     let charts: BTreeMap<_, _> =
@@ -159,11 +160,12 @@ pub fn preview(
 fn installation(target: &CachedTarget, charts: &[ReleaseChart]) -> Installation {
     let entry = |chart: &ReleaseChart| {
         let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);
-        let (settings, per_cluster) = (release.content.settings(), release.content.per_cluster.as_ref());
+        let settings = release.content.settings();
         let entry = BootstrapRelease {
             repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
             identity: Some(chart.assigned.identity.clone()),
-            target_values: per_cluster.and_then(|it| it.wanted_from(&release.meta.name, target)),
+            target_values: chart.bound.input.wanted.clone(),
+            has_selector: chart.bound.has_selector(),
             depends_on: settings.depends_on.iter().map(|it| it.name.clone()).collect(),
             namespace_labels: settings.helm.namespace_labels.clone(),
             keep: settings.keeps_workload(),

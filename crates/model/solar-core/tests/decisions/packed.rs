@@ -97,6 +97,7 @@ proptest! {
             cause: cause.clone(),
             held: a.iter().map(|it| api::HeldRelease { release: it.clone(), reason: "Faulty".into(), message: b.clone(), identity: c.clone(), until: time.clone(), running: b.clone(), wanted: c.clone() }).collect(),
             takeover_time: time.clone(),
+            edited: vec!["fleet/web".to_owned()],
             restores: a.iter().map(|it| api::NoticedRestore { namespace: it.clone(), name: "last-night".into(), time: time.clone(), over: b.is_some() }).collect(),
             with_workloads: a.iter().cloned().collect(),
             with_objects: b.iter().cloned().collect(),

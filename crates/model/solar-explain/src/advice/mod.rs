@@ -439,7 +439,7 @@ fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) -> Adv
             stalled,
         ),
         rolled_out::WITHDRAWN => (
-            "Correct or revert the change in the Release. The command shows how to try the same revision again.",
+            "Correct or revert the change in the Release or its Targets. The command shows how to try the same revision again.",
             "status",
             stalled,
         ),
@@ -448,7 +448,11 @@ fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) -> Adv
             ("Apply the CRDs and the roles of the controller's version.", "status", stalled)
         }
         rolled_out::OUTSIDE_WINDOW => ("Wait for the window of the stage, or edit it.", "status", waits),
-        rolled_out::AWAITING_APPROVAL if revision.is_some() => ("Approve the next stage.", "approve", waits),
+        rolled_out::AWAITING_APPROVAL if revision.is_some() => (
+            "Approve the next stage if the change is meant. `rollout diff --render` shows it.",
+            "approve",
+            waits,
+        ),
         rolled_out::AWAITING_CHECK => (
             "Record the result of the check. The command prints the `rollout check` for that, with its revision and scope.",
             "status",

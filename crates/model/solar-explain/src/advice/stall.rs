@@ -25,7 +25,8 @@ pub(super) fn advice(release: &ObjectName, state: &RolloutStatus, stall: &Stall)
         Stall::FAILED => {
             let other = skip.map(|it| format!(" If only the Targets are at fault, run `{it}` instead."));
             let fix = format!(
-                "Correct the Release, or take the revision back with the command.{}",
+                "Correct the {}, or take the revision back with the command.{}",
+                if state.target_edits.is_some() { "edit of the Targets" } else { "Release" },
                 other.unwrap_or_default()
             );
             Some(Advice::new(fix, command("undo"), PAGE))

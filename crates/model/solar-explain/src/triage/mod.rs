@@ -34,6 +34,7 @@ use solar_core::store::cache::Cache;
 
 pub use self::severity::Severity;
 pub(crate) use self::warnings::UNBOUND;
+pub use self::warnings::missing_canaries;
 use crate::advice::{self, Advice};
 use crate::{Cause, Explanation, Notice, Object, Snapshot};
 

@@ -220,6 +220,13 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              edited:
+                description: >-
+                  The Releases with stages whose values an edit of the Target changes on its
+                  turn, as `NAMESPACE/NAME`.
+                items:
+                  type: string
+                type: array
               hadReported:
                 description: >-
                   Whether the cluster has reported, also to an earlier management cluster. The

@@ -4,14 +4,14 @@ mod protection;
 #[cfg(test)]
 mod tests;
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use solar_api::names::{APPLIED_ANNOTATION, SET_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_CONTENT_ANNOTATION};
 use solar_build::defaults;
 use solar_core::rollout::source;
 
 use super::Flags;
 use super::difference::{Difference, PREDECESSORS, Stored};
-use super::manifest::{LOCATION, MARKS_OF_KUBECTL, Manifest, PAUSE_MARK};
+use super::manifest::{COMMIT, LOCATION, MARKS_OF_KUBECTL, Manifest, PAUSE_MARK};
 use crate::fields::{self, MANAGER, Path};
 use crate::orders::{self, Orders};
 use crate::record::{Key, Set};
@@ -74,7 +74,48 @@ fn marked(manifest: &Manifest, set: &Set, stamp: &Stamp) -> Value {
     applied
 }
 
+/// Returns the labels and the userdata of a Target. The label of its set does not count.
+fn data_of(target: &Value) -> [Map<String, Value>; 2] {
+    let [mut labels, userdata] = [&target["metadata"]["labels"], &target["spec"]["userdata"]]
+        .map(|it| it.as_object().cloned().unwrap_or_default());
+    labels.remove(SET_LABEL);
+    [labels, userdata]
+}
+
+/// Lets a Target name the commit only if `step` changes its labels or its userdata. Otherwise it keeps the `stored` annotations.
+fn note_commit(step: &mut Step, stored: Option<&Value>) {
+    let (Some(after), Some(applied)) = (&mut step.after, &mut step.applied) else { return };
+    let unedited = stored.filter(|it| data_of(it) == data_of(after));
+    let mut notes = unedited.unwrap_or(applied)["metadata"]["annotations"].clone();
+    if unedited.is_none() {
+        let noted = notes[SOURCE_COMMIT_ANNOTATION].as_str().zip(serde_json::from_value(after.clone()).ok());
+        notes[SOURCE_CONTENT_ANNOTATION] =
+            json!(noted.map(|(commit, it)| source::proof_of_target(commit, &it)));
+    }
+    for object in [after, applied] {
+        for key in COMMIT.into_iter().chain([SOURCE_CONTENT_ANNOTATION]) {
+            match notes[key].as_str() {
+                Some(text) => object["metadata"]["annotations"][key] = text.into(),
+                None => drop(fields::remove(object, &["metadata", "annotations", key])),
+            }
+        }
+    }
+}
+
 pub(super) fn decide(
+    manifest: &Manifest,
+    object: Option<&Value>,
+    set: &Set,
+    flags: &Flags,
+) -> Result<Step, String> {
+    let mut step = decide_content(manifest, object, set, flags)?;
+    if manifest.key.own_kind() == Some("Target") {
+        note_commit(&mut step, object);
+    }
+    Ok(step)
+}
+
+fn decide_content(
     manifest: &Manifest,
     object: Option<&Value>,
     set: &Set,
@@ -88,8 +129,6 @@ pub(super) fn decide(
         manifest: manifest.hash(),
         spec: stamp::hashes(key, git),
         orders: if is_release { orders::of(git) } else { Orders::new() },
-        kustomization: key.own_kind().and(manifest.object.kustomization.clone()),
-        generated_in: key.own_kind().and(manifest.generated_in.clone()),
         is_spared: false,
     };
     let mut applied = marked(manifest, set, &new);

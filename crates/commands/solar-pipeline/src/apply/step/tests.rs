@@ -15,7 +15,6 @@ fn manifest(spec: &str) -> Manifest {
     let value = json!({ "apiVersion": "v", "kind": "Release", "metadata": { "namespace": "fleet", "name": "web" }, "spec": yaml(spec) });
     let key = Key::try_from("Release/fleet/web".to_owned()).unwrap();
     Manifest {
-        generated_in: None,
         key,
         resource: Default::default(),
         object: Object { file: "web.yaml".into(), value, ..Object::default() },
@@ -108,6 +107,56 @@ fn a_new_commit_file_or_set_keeps_a_hotfix() {
     let after = decide(&git, Some(&object), &set("other"), &flags).unwrap().after.unwrap();
     assert_eq!((&after["spec"], &*Stamp::of(&after).unwrap().set), (&object["spec"], "fleet/other"));
     assert_eq!(after["metadata"]["annotations"][SOURCE_FILE_ANNOTATION], "moved.yaml");
+}
+
+/// Returns a Target as `apply` reads it in `commit`.
+fn target(commit: Option<&str>, labels: &str, spec: &str) -> Manifest {
+    let mut value = yaml(&format!(
+        "apiVersion: solar.opendefense.cloud/v1alpha1, kind: Target, metadata: {{namespace: fleet, name: edge, labels: {{{labels}}}}}, \
+         spec: {{renderRegistryRef: {{name: charts}}, {spec}}}"
+    ));
+    crate::apply::Origin { commit: commit.map(str::to_owned), ..Default::default() }.annotate(&mut value);
+    Manifest {
+        key: Key::try_from("Target/fleet/edge".to_owned()).unwrap(),
+        resource: Default::default(),
+        object: Object { file: "edge.yaml".into(), value, ..Object::default() },
+    }
+}
+
+#[test]
+fn a_target_names_the_last_commit_that_has_changed_its_labels_or_its_userdata() {
+    let step = |git: &Manifest, stored: Option<&Value>| {
+        decide(git, stored, &set("apps"), &Flags::default()).unwrap()
+    };
+    let stored = step(&target(Some("a"), "env: live", "userdata: {size: 1}"), None).after.unwrap();
+    assert_eq!(step(&target(Some("b"), "env: live", "userdata: {size: 1}"), Some(&stored)).after, None);
+    for (commit, labels, spec, expected) in [
+        (Some("b"), "env: test", "userdata: {size: 1}", Some("b")),
+        (Some("b"), "env: live", "userdata: {size: 2}", Some("b")),
+        (Some("b"), "env: live", "", Some("b")),
+        (Some("b"), "env: live", "userdata: {size: 1}, reportInterval: 1h", Some("a")),
+        (None, "env: live", "userdata: {size: 1}, reportInterval: 1h", Some("a")),
+        (None, "env: test", "userdata: {size: 1}", None),
+    ] {
+        let Step { after, applied, .. } = step(&target(commit, labels, spec), Some(&stored));
+        let written = serde_json::from_value(after.clone().unwrap()).unwrap();
+        let proof = expected.map(|it| source::proof_of_target(it, &written));
+        for object in [after.unwrap(), applied.unwrap()] {
+            let found = [SOURCE_COMMIT_ANNOTATION, SOURCE_CONTENT_ANNOTATION]
+                .map(|key| object["metadata"]["annotations"][key].as_str());
+            assert_eq!(found, [expected, proof.as_deref()], "{commit:?} {labels} {spec}");
+        }
+    }
+}
+
+#[test]
+fn a_stamp_with_the_fields_of_an_earlier_version_still_counts() {
+    let mut object = stored(MANAGER, "values: {a: 1}", "");
+    let mut stamp = json!(Stamp::of(&object).unwrap());
+    (stamp["kustomization"], stamp["generatedIn"]) = (json!("fleet"), json!("git.test/fleet"));
+    object["metadata"]["annotations"][APPLIED_ANNOTATION] = stamp.to_string().into();
+    let step = decide(&manifest("values: {a: 1}"), Some(&object), &set("apps"), &Flags::default()).unwrap();
+    assert_eq!(step.action, Action::Keep);
 }
 
 #[test]

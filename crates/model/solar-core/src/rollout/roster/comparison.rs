@@ -41,11 +41,13 @@ impl Roster {
         delivery: Option<&Delivery>,
     ) {
         let name = &target.meta.name;
+        let is_edited = delivery.is_some_and(|it| self.awaits_batch(target, it));
         let stage = self.stages.iter_mut().enumerate().find(|(_, it)| it.contains(name));
         let Some((reach, (at, members))) = self.reach.as_mut().zip(stage) else { return };
         let has_batch = members.is_done(name)
             || matches!(members.all.get(name), Some(Position::Open(..)))
-            || self.basis.content.as_ref().is_some_and(|it| self.handed.allows(it, &target.meta));
+            || self.basis.content.as_ref().is_some_and(|it| self.handed.allows(it, target));
+        let readings = Self::readings(cache, release, target, delivery);
         let entry = rollout::installed(cache, release, name).filter(|it| !it.presence().has_begun_removal());
         let has = entry.and_then(|it| rollout::find(cache, it.revision.as_ref()?));
         // An absent Target that has only missed stable revisions has tried nothing, and catches up without this rollout.
@@ -54,22 +56,28 @@ impl Roster {
         let state = cache.releases.get(release).and_then(|it| it.rollout_state());
         let due = reach.stable().filter(|stable| {
             let was_stable = |id: &str| state.is_some_and(|state| rollout::was_stable(state, id));
-            is_absent && has.is_some_and(|it| it.created < stable.created || was_stable(it.id()))
+            is_absent
+                && !is_edited
+                && has.is_some_and(|it| it.created < stable.created || was_stable(it.id()))
         });
         let keeps = due.as_ref().or(has.filter(|_| !has_batch));
         let fitness = Fitness::of(delivery);
-        let abandoned = keeps.filter(|it| reach.is_exposed(target, it));
+        let abandoned = keeps.filter(|it| reach.is_exposed(&readings, it));
         let fitness = abandoned.map_or(fitness, |it| fitness.exposed(cache, target, it));
-        match reach.insert(target, at, keeps.map(AsRef::as_ref)) {
+        match reach.insert(&readings, at, keeps.map(AsRef::as_ref)) {
             Effect::Changed(change) => {
                 let change = delivery
                     .map(|it| change.with_survival(&it.seen, members.is_done(name)).into())
                     .unwrap_or(change);
                 members.note_change(name, change, fitness);
             }
-            Effect::Unchanged => members.set(name, Some(Position::Unchanged)),
+            Effect::Unchanged => return members.set(name, Some(Position::Unchanged)),
             Effect::Watched => {}
         }
+        members.edited.extend(is_edited.then(|| name.clone()));
+        let had =
+            readings.records.as_ref().and_then(|it| it.own.as_ref().ok()).map_or(0, |it| it.overrides.len());
+        members.losing.extend((readings.fresh(reach.open()).overrides.len() < had).then(|| name.clone()));
     }
 
     /// Notes whether a Target that was just compared is offline, and lacks the current content.

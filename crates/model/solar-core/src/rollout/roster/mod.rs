@@ -1,6 +1,7 @@
 //! The deliveries of one Release, for its counts and its gates.
 
 mod comparison;
+mod edited;
 mod membership;
 mod repeated;
 
@@ -12,9 +13,12 @@ use solar_api::{
     Gate, RevisionCount, RolloutPhase, RolloutStatus, TargetCounts, WithdrawnVersion, WorkloadCounts,
 };
 
+use self::edited::Look;
 pub(crate) use self::membership::members;
 use self::membership::{absence, bindings, is_member};
+use super::edits::Edits;
 use super::offline::Opening;
+use super::pick::Ticket;
 use super::reach::Reach;
 use super::suspended::Suspended;
 use super::takeover::Findings;
@@ -65,6 +69,13 @@ pub struct Roster {
     reach: Option<Reach>,
     pub(crate) suspended: Suspended,
     pub(super) findings: Findings,
+    pub(crate) edits: Edits,
+    /// The stable revision that the `edits` are compared with.
+    stable: String,
+    /// The id of the stable content and the revision that stands for it, according to the last decision about edits.
+    alias: Option<(String, String)>,
+    /// The position of an override of the open revision that selects no Target, while a Target would lose one.
+    pub(super) idle_override: Option<usize>,
     /// When the revision has opened, if the rollout has `maxOffline`.
     opening: Option<Opening>,
     /// The offline Targets that lack the current content, if the rollout has `maxOffline`.
@@ -117,6 +128,8 @@ struct Entry {
     count: Option<Count>,
     state: Option<WorkloadState>,
     has_report: bool,
+    /// `None` unless the Release has stages and values per cluster.
+    look: Option<Look>,
 }
 
 impl Roster {
@@ -207,6 +220,7 @@ impl Roster {
             RolloutPhase::Staged => Way::Staged(state.stable.clone()),
         };
         self.outdated.take_if(|_| way == Way::AtOnce);
+        self.alias = state.target_edits.as_ref().map(|it| (it.content.clone(), state.revision.clone()));
         let opening = Opening::of(state).filter(|_| matches!(way, Way::Staged(_)));
         if (&self.way, &self.opening) != (&way, &opening) {
             (self.way, self.opening, self.bookmark) = (way, opening, Bookmark::default());
@@ -223,13 +237,17 @@ impl Roster {
         let (Handout::Add(names) | Handout::Only(names)) = handout;
         let old = &self.handed;
         let keeps = matches!(handout, Handout::Add(_)) && old.revision == revision;
-        let added = names.iter().filter_map(|name| Some((name, &cache.targets.get(name)?.meta.uid)));
-        if keeps && added.clone().all(|(name, uid)| old.targets.get(name) == Some(uid)) {
+        let ticket = |name: &ObjectName| {
+            let inputs = self.entries.get(name).and_then(|it| it.look).map(|it| it.inputs);
+            Some((name.clone(), Ticket { uid: cache.targets.get(name)?.meta.uid.clone(), inputs }))
+        };
+        let added = names.iter().filter_map(ticket);
+        if keeps && added.clone().all(|(name, ticket)| old.targets.get(&name) == Some(&ticket)) {
             return;
         }
         let is_done = |name: &ObjectName| self.stages.iter().any(|members| members.is_done(name));
         let kept = old.targets.iter().filter(|(name, _)| keeps && !is_done(name));
-        let targets = kept.chain(added).map(|(name, uid)| (name.clone(), uid.clone())).collect();
+        let targets = kept.map(|(name, ticket)| (name.clone(), ticket.clone())).chain(added).collect();
         let new = Handed { revision: revision.to_owned(), targets };
         if new != **old {
             self.moved.extend(old.targets.keys().chain(new.targets.keys()).cloned());
@@ -261,7 +279,7 @@ impl Roster {
             content: cache
                 .component_versions
                 .get(&release.content.component_version)
-                .map(|it| release.content.id(it))
+                .map(|it| self.wanted(release, it))
                 // While the spec has no version, the failures of the open revision still count.
                 .or_else(|| Some(open?.revision.clone())),
             stages: stages.map(|stages| {
@@ -274,6 +292,9 @@ impl Roster {
         if self.basis != basis {
             (self.basis, self.bookmark) = (basis, Bookmark::default());
             self.stages = stages.iter().flat_map(|it| &it.list).map(|_| Members::default()).collect();
+        }
+        if let Some(state) = release.rollout_state().filter(|it| it.stable != self.stable) {
+            (self.stable, self.bookmark) = (state.stable.clone(), Bookmark::default());
         }
         self.update_reach(cache, name);
         let key = IndexKey::Release(name.clone());
@@ -295,6 +316,7 @@ impl Roster {
         for target in self.reach.as_mut().map(|it| it.settle(&self.stages)).unwrap_or_default() {
             self.update_target(cache, release, stages, target);
         }
+        self.idle_override = self.find_idle_override(cache);
         let both = stages.zip(self.basis.content.as_deref());
         let open = both
             .map(|(stages, revision)| rollout::open_checks(cache, release, revision, stages, &self.stages));
@@ -318,7 +340,8 @@ impl Roster {
         if let Some(reach) = &mut self.reach {
             reach.remove(&name);
         }
-        let was_known = earlier.is_some();
+        self.edits.set(&name, None);
+        let (was_known, look) = (earlier.is_some(), earlier.as_ref().and_then(|it| it.look));
         let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
         let Some(target) = cache.targets.get(&name) else { return self.place(&name, None) };
         if bindings(cache, release, &name).next().is_none() {
@@ -347,7 +370,8 @@ impl Roster {
             let is_offline = !target.suspended
                 && stages.list[at].gate == Gate::Installed
                 && self.opening.as_ref().is_some_and(|it| it.is_offline(cache, cached, target));
-            if is_offline || absence.is_some() || !self.stages[at].contains(&name) {
+            if is_offline || absence.is_some() && self.way != Way::AtOnce || !self.stages[at].contains(&name)
+            {
                 self.take_back(&name);
             }
             if is_offline {
@@ -385,7 +409,9 @@ impl Roster {
         }
         if let Some((stages, delivery)) = stages.zip(delivery.as_ref()).filter(|_| is_member) {
             let of_other = Seen::default();
-            let seen = if delivery.content.as_deref() == wanted { &delivery.seen } else { &of_other };
+            let is_reading = delivery.is_edited() && !self.awaits_batch(target, delivery);
+            let seen =
+                if delivery.content.as_deref() == wanted && !is_reading { &delivery.seen } else { &of_other };
             self.stages[stages.of(&target.labels)].note(&name, seen);
         }
         if let Some(stages) = stages.filter(|_| !self.basis.grants.is_empty())
@@ -404,7 +430,9 @@ impl Roster {
             None if has_report => Some(WorkloadState::Updating),
             None => Some(WorkloadState::NotConfirmed),
         };
-        let entry = Entry { delivery, count, state: state.filter(|_| is_member), has_report };
+        let look =
+            is_member.then(|| self.note_edit(cache, cached, target, delivery.as_ref(), look)).flatten();
+        let entry = Entry { delivery, count, state: state.filter(|_| is_member), has_report, look };
         self.add(&entry, 1);
         self.entries.insert(name, entry);
     }
@@ -423,15 +451,23 @@ impl Roster {
             Some(rollout::id_in(&rollout::installed(cache, &delivery.release, name)?.revision.as_ref()?.name))
         };
         let has_it = delivery.content.as_deref().or_else(in_chart) == Some(wanted);
-        if !(has_it || self.way == Way::AtOnce || self.handed.allows(wanted, &target.meta)) {
-            return Some(absence.map_or(Position::Waiting(target.created), Position::Absent));
+        let (waits, is_staged) =
+            (absence.map_or(Position::Waiting(target.created), Position::Absent), self.way != Way::AtOnce);
+        let lacks_it = !has_it || absence.is_some() && delivery.is_edited();
+        if is_staged && lacks_it && !self.handed.allows(wanted, target) {
+            return Some(waits);
         }
         let report = cache.reports.get(name);
         // The Target has not seen its newest report yet, which may show a failure.
         let is_stale = delivery.report != report.map(|it| it.version);
         Some(match delivery.before(gate, wanted) {
+            // It has yet to read its edit.
+            _ if is_staged && has_it && delivery.is_edited() && !self.awaits_batch(target, delivery) => {
+                Position::Open(State::Rendering, None)
+            }
             Some(state) => Position::Open(state, delivery.since),
             None if is_stale => Position::Open(State::Installing, None),
+            None if is_staged && self.awaits_batch(target, delivery) => waits,
             None if matches!(
                 delivery.state,
                 State::Obstructed(_) | State::Unhealthy(_) | State::Degraded(_)

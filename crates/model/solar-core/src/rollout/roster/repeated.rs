@@ -49,6 +49,7 @@ mod tests {
             seen: Seen::default(),
             report: Some(1),
             baseline: Baseline::default(),
+            fresh: None,
         };
         let time = Some(Timestamp::UNIX_EPOCH);
         for (new, expected) in [

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::super::change::Step;
 use super::super::reach::{Effect, Reach};
+use super::super::reading::Readings;
 use super::*;
 use crate::targets::CachedTarget;
 
@@ -75,7 +76,7 @@ fn a_target_is_unchanged_if_it_has_what_both_revisions_give_it() {
     ] {
         let mut reach = Reach::new(Step::new(Some(revision(stable)), revision(open)));
         let mut stages = roster("w w", at(0)).stages;
-        if let Effect::Changed(change) = reach.insert(&target("eu1"), 1, None) {
+        if let Effect::Changed(change) = reach.insert(&Readings::without_entry(&target("eu1")), 1, None) {
             stages[1].note_change(&ObjectName::new("n", "b"), change, Fitness::Healthy);
         }
         stages[0].require(
@@ -83,7 +84,10 @@ fn a_target_is_unchanged_if_it_has_what_both_revisions_give_it() {
             is_checked.then(|| ObjectName::new("n", "audit")).into_iter(),
         );
         reach.settle(&stages);
-        let found = format!("{:?}", reach.insert(&target("canary1"), 0, has.map(revision).as_deref()));
+        let found = format!(
+            "{:?}",
+            reach.insert(&Readings::without_entry(&target("canary1")), 0, has.map(revision).as_deref())
+        );
         assert!(found.starts_with(expected), "{stable} to {open}, with {has:?}: {found}");
     }
 }

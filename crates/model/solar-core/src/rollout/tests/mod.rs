@@ -3,6 +3,7 @@
 mod changes;
 mod offline;
 mod trials;
+mod turns;
 mod withdrawn;
 
 use std::cmp::Reverse;
@@ -580,7 +581,11 @@ fn a_request_withdraws_no_stable_revision_unless_an_earlier_one_takes_its_place(
 fn the_status_of_an_earlier_version_continues_where_it_was() {
     let stages = plain(json!({ "soak": "1h" }), json!({ "approval": "Manual", "batchSize": 1 }));
     let stored = RolloutStatus { stage: Some("rest".into()), cursor: Some("n/b".into()), ..open(&stages) };
-    go_on(&stages, stored.clone(), &[(0, "? ??", "Progressing rest"), (1, "o dw", "Progressing rest +c")]);
+    go_on(
+        &stages,
+        stored.clone(),
+        &[(0, "? ??", "Progressing rest"), (1, "o dw", "Soaking rest"), (121, "o dw", "Progressing rest +c")],
+    );
     go_on(&stages, stored, &[(0, "d --", "TooFewTargets rest")]);
 }
 

@@ -225,7 +225,11 @@ fn a_rollout_from_a_controller_without_trials_completes_and_repeats_no_stage() {
     go_on(
         &manual,
         stored(&manual, "rest", "n/b", ["Passed", "Started"]),
-        &[(200, "d d1w1w1", "Progressing rest +cd"), (201, "d d1d1d1", "Complete")],
+        &[
+            (200, "d d1w1w1", "Soaking rest"),
+            (300, "d d1w1w1", "Progressing rest +cd"),
+            (201, "d d1d1d1", "Complete"),
+        ],
     );
     go_on(&manual, stored(&manual, "canary", "n/a", ["Passed", "Waiting"]), &[(200, "d1 ==", "Complete")]);
 }

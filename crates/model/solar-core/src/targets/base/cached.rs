@@ -82,6 +82,16 @@ impl CachedTarget {
         self.userdata != PayloadHash::of_object(None)
     }
 
+    /// Returns a fingerprint of its labels and its userdata.
+    pub fn inputs(&self) -> u64 {
+        rollout::fingerprint((&self.labels, self.userdata))
+    }
+
+    /// Returns whether the stored status says that an edit waits to change the values of `release`.
+    pub fn is_edited_for(&self, release: &ObjectName) -> bool {
+        self.status.get().edited.contains(&release.to_string())
+    }
+
     /// Returns its id as the writer of bootstrap charts.
     pub fn writer(&self) -> String {
         writer_id(&self.meta.uid, self.renewal.as_deref())

@@ -128,8 +128,8 @@ pub struct TargetMemory {
     /// The rest of the grace periods of replaced charts, by the time of the replacement. Without an entry the wall clock
     /// decides.
     pub grace_left: BTreeMap<Timestamp, Duration>,
-    /// The answers to [`Question::Userdata`]: the hash of the values, or what the Target lacks.
-    pub values: BTreeMap<PayloadHash, Result<PayloadHash, String>>,
+    /// The answers to [`Question::Userdata`]: the values as JSON, or what the Target lacks.
+    pub values: BTreeMap<PayloadHash, Result<Arc<str>, String>>,
     /// A recent answer to [`Question::UnwatchedBindings`], or why the API server refuses it.
     pub unwatched: Option<Result<Vec<ObjectName>, String>>,
 }
@@ -333,6 +333,8 @@ pub struct NewReleaseTask {
     pub component_version: ObjectName,
     /// The revision of the ComponentVersion's spec.
     pub component_version_revision: Revision,
+    /// The positions of the overrides that apply.
+    pub overrides: Vec<usize>,
     /// The component in the name of the workload's HelmRelease.
     pub component: String,
     /// The namespace of the workload; empty for that of Flux.

@@ -85,6 +85,7 @@ impl Fleet for Lookups<'_> {
             keeps_workload: release.content.settings().keeps_workload(),
             kept_kinds: release.kept_kinds(),
             max_uninstalls: release.max_uninstalls.as_deref(),
+            has_selector: release.selector.is_some(),
             rollout: release.rollout_state(),
         })
     }
@@ -130,8 +131,8 @@ impl Fleet for Lookups<'_> {
     fn open_check(&self, release: &ObjectName) -> Option<OpenCheck> {
         let bound = self.accepted.get(release)?;
         let content = (&bound.release.content, &*bound.version);
-        let needed =
-            rollout_check::of_target(&bound.release, content, bound.grant.as_ref()?, self.view.target);
+        let (revision, grant) = (bound.revision.as_deref(), bound.grant.as_ref()?);
+        let needed = rollout_check::of_target(&bound.release, content, revision, grant, self.view.target);
         let open = rollout_check::first_open(self.view.cache, release, needed)?;
         let message = format!("Revision {} of Release {release} {open}", open.check.revision);
         Some(OpenCheck { has_failed: open.has_failed(), message })
@@ -160,6 +161,7 @@ impl Fleet for Lookups<'_> {
         } else {
             settings.helm.keep.clone()
         };
+        let input = &bound.input;
         Some(BootstrapRelease {
             kept_kinds: kept_kinds.unwrap_or_default(),
             chart: baseline::chart(bound),
@@ -173,6 +175,14 @@ impl Fleet for Lookups<'_> {
             pull_options: pull.and_then(|pull| pull.options.clone()),
             identity: Some(assigned.identity.clone()),
             revision: bound.revision.as_ref().map(|revision| revision.meta.name.to_string()),
+            held_values: input.held.clone(),
+            overrides: bound
+                .revision
+                .as_ref()
+                .filter(|it| it.content.override_count() > 0)
+                .map(|_| input.reading.positions()),
+            readings: input.earlier.clone(),
+            has_selector: bound.has_selector(),
             depends_on: settings.depends_on.iter().map(|it| it.name.clone()).collect(),
             namespace_labels: settings.helm.namespace_labels.clone(),
             keep: settings.keeps_workload(),

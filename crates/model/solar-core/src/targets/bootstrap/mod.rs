@@ -15,7 +15,7 @@ pub(super) mod record;
 
 use std::time::Duration;
 
-use solar_api::{NoticedRestore, TargetValues};
+use solar_api::NoticedRestore;
 
 use self::lookups::Lookups;
 use crate::delivery::Finding;
@@ -35,7 +35,7 @@ use crate::targets::past::Past;
 use crate::targets::wanted::baseline;
 use crate::targets::wanted::identities::Hold;
 use crate::targets::wanted::releases::{BoundRelease, Releases};
-use crate::targets::wanted::target_values::{self, Checked, Checks};
+use crate::targets::wanted::target_values::Checks;
 use crate::targets::wanted::workloads::Workloads;
 
 /// The result of the rules, and what the actor has to do for it.
@@ -59,13 +59,12 @@ pub(crate) fn decide(
     workloads: &Workloads,
     charts: &ReleaseCharts,
 ) -> Decided {
-    let (mut checks, mut timers) = (Checks::default(), Timers::default());
+    let (Checks { used, open }, mut timers) = (releases.checks.clone(), Timers::default());
     let lookups = Lookups::new(view, registry, releases, charts);
     let mut accepted = Vec::new();
     for (bound, &continues) in releases.accepted.iter().zip(&workloads.continued) {
         let (release, content) = (&bound.release.meta.name, &bound.release.content);
         let (last, chart) = (continues.map(|position| &past.entries()[position]), lookups.chart(release));
-        let values = content.per_cluster.as_ref().and_then(|it| it.wanted_from(release, view.target));
         if let Some(left) = until_window(view, bound, last) {
             timers.wake_after(left);
         }
@@ -81,9 +80,10 @@ pub(crate) fn decide(
             obstacle: obstacle(view, workloads, charts, bound, last),
             chart: chart.map(|it| &it.state.progress),
             identity: chart.map(|it| &*it.assigned.identity),
-            checked: values.as_ref().map_or(Checked::Usable, |wanted| checks.check(view, wanted, last)),
-            likeness: chart.zip(last).and_then(|(chart, last)| likeness(view, chart, values.as_ref(), last)),
-            values,
+            checked: bound.input.checked.clone(),
+            likeness: chart.zip(last).and_then(|(chart, last)| likeness(view, chart, last)),
+            has_its_values: last.is_some_and(|last| bound.input.is_in(last)),
+            values: bound.input.wanted.as_ref(),
             probation: baseline::probation(view, past, bound),
             is_only_compared: releases
                 .baselines
@@ -107,12 +107,12 @@ pub(crate) fn decide(
     };
     let next = next_chart::plan(&facts, &mut timers);
     let restores = past.provenance.restores.next(view, next.is_settled, &mut timers);
-    let question = if checks.open.is_empty() {
+    let question = if open.is_empty() {
         next.needs_unwatched.then_some(Question::UnwatchedBindings)
     } else {
-        Some(Question::Userdata(checks.open))
+        Some(Question::Userdata(open))
     };
-    Decided { next, timers, restores, question, checked: checks.used }
+    Decided { next, timers, restores, question, checked: used }
 }
 
 /// Returns why an accepted Release can have no chart: because of its names, its pull secrets or its version.
@@ -132,6 +132,13 @@ fn obstacle(
         );
         return Some((if is_own { Cause::HeldBack } else { Cause::Contradicts }, hold.to_string()));
     }
+    if bound.input.is_unreadable {
+        let why = format!(
+            "The last bootstrap chart has an unreadable record of the labels and userdata for Release {release}, so its workload \
+             stays as it is: roll out a change of its values, which reads the Target again"
+        );
+        return Some((Cause::Contradicts, why));
+    }
     if let Some(lack) = charts.lacking.get(release) {
         return Some(lack.clone());
     }
@@ -139,19 +146,14 @@ fn obstacle(
     Some((Cause::Contradicts, objection))
 }
 
-/// Compares a `chart` and the `values` from the Target with the entry `last`, if that is ahead of a restore or a rebuild.
-fn likeness(
-    view: &View<'_>,
-    chart: &ReleaseChart,
-    values: Option<&TargetValues>,
-    last: &InstalledRelease,
-) -> Option<Likeness> {
+/// Compares a `chart` and the values from the Target with the entry `last`, if that is ahead of a restore or a rebuild.
+fn likeness(view: &View<'_>, chart: &ReleaseChart, last: &InstalledRelease) -> Option<Likeness> {
     last.ahead_since()?;
     let (bound, entry) = (&chart.bound, last.entry());
     let live = view.cache.releases.get(&bound.release.meta.name)?;
     let of_spec =
         live.version().and_then(|it| view.cache.component_versions.get(it)).map(|it| live.content.id(it));
-    let has_its_values = target_values::are_running(view, values, last);
+    let has_its_values = bound.input.is_in(last) && !bound.input.is_edited();
     let is_on_a_target = live.rollout_state().is_some_and(|state| {
         state
             .revisions

@@ -97,12 +97,12 @@ impl ReleaseCharts {
                 _ if held.contains(release) => false,
                 ChartProgress::WithoutTask | ChartProgress::Rendering => true,
                 ChartProgress::Rendered { .. } => {
-                    view.memory.begun.content(release, || entry(view, bound, assigned)) == Some(content)
+                    view.memory.begun.content(release, || entry(bound, assigned)) == Some(content)
                 }
                 _ => false,
             };
             if is_begun {
-                begun.releases.insert(release.clone(), (entry(view, bound, assigned), content));
+                begun.releases.insert(release.clone(), (entry(bound, assigned), content));
             }
         }
         begun
@@ -193,6 +193,7 @@ impl ReleaseChart {
             stored: self.bound.revision.as_ref().map(|it| Box::new(it.meta.clone())),
             component_version: version.meta.name.clone(),
             component_version_revision: version.meta.revision(),
+            overrides: self.bound.input.reading.overrides.clone(),
             pull_secrets: self.secrets.clone(),
             drops_secret: self.drops_secret,
             component: self.assigned.component.clone(),
@@ -214,11 +215,12 @@ impl ReleaseChart {
 
 /// Returns what the bootstrap chart says about a release, besides its chart. A chart that was begun with other words must
 /// not be delivered with these.
-fn entry(view: &View<'_>, bound: &BoundRelease, assigned: &Assigned) -> String {
-    let per_cluster = bound.release.content.per_cluster.as_ref();
-    let taken = per_cluster.and_then(|it| it.wanted_from(&bound.release.meta.name, view.target));
-    let rules = taken.map(|it| PayloadHash::of(&(it.rules, it.lists)).to_hex()).unwrap_or_default();
-    let revision = bound.revision.as_ref().map_or("", |it| &it.meta.name.name);
+fn entry(bound: &BoundRelease, assigned: &Assigned) -> String {
+    let taken = bound.input.wanted.as_ref();
+    let rules = taken.map(|it| PayloadHash::of(&(&it.rules, &it.lists)).to_hex()).unwrap_or_default();
+    let revision =
+        bound.revision.as_ref().map(|it| format!("{}{:?}", it.meta.name.name, bound.input.reading.overrides));
+    let revision = revision.unwrap_or_default();
     let settings = bound.release.content.settings.as_ref().map(|it| it.hash.to_hex()).unwrap_or_default();
     // A check is only about the current content, and a new account counts at once.
     let limited = bound
@@ -368,13 +370,13 @@ fn release_chart(
     let secrets: BTreeMap<Box<str>, Option<PullAccess>> = (bound.version.repositories.keys())
         .map(|address| (address.clone(), releases.secrets_for(bound).of(address).cloned().flatten()))
         .collect();
-    let (values, fault) = bound.release.content.values_for(&view.target.labels);
+    let (values, fault) = bound.release.content.values_at(&bound.input.reading.overrides);
     let content = content_of(bound, assigned, values, &secrets);
     let release = &bound.release.meta.name;
     let state_of =
         |content| chart_state(view, owned, tasks, registry, &bound.release, content, fault.as_deref());
     let newest = state_of(content.hash());
-    let begun = view.memory.begun.content(release, || entry(view, bound, assigned));
+    let begun = view.memory.begun.content(release, || entry(bound, assigned));
     let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.progress.is_begun());
     let begun = begun.map(state_of).filter(|begun| begun.progress.is_begun());
     ReleaseChart {

@@ -39,7 +39,7 @@ pub fn release_task(
             entrypoint: version.spec.entrypoint.clone(),
         },
         target_namespace: order.target_namespace.clone(),
-        values: values::merged(&release.spec, &target.labels),
+        values: values::merged_at(&release.spec, &order.overrides),
         settings: (*order.settings).clone(),
     };
     let spec = api::RenderTaskSpec {

@@ -107,7 +107,7 @@ fn new_entry<'a>(
     let is_affected = |last: &InstalledRelease| last.entry().digest != *digest || bound.is_undone(facts);
     let mut entry = BootstrapRelease {
         digest: digest.clone(),
-        target_values: accepted.values.clone(),
+        target_values: accepted.values.cloned(),
         former_dependents: removals.former_dependents(accepted.unique_name),
         inherited: backups::has_restored_rival(facts, bound),
         taken_over: later::stays_taken_over(bound, digest),
@@ -127,6 +127,7 @@ fn held_entry(facts: &Facts<'_>, bound: &Bound<'_>, last: &InstalledRelease) -> 
     if let Some(limit) = live.and_then(|it| it.max_uninstalls).filter(|_| last.release() == *bound.release) {
         entry.max_uninstalls = Some(limit.to_owned());
     }
+    entry.has_selector |= entry.max_uninstalls.is_none() && live.is_some_and(|it| it.has_selector);
     // If it is unbound before it has taken the workload over, nothing leads from the entry to its kinds.
     if last.release() != *bound.release {
         kept_kinds::remember(facts, bound.release, &mut entry);

@@ -37,6 +37,7 @@ pub(crate) struct Facts<'a> {
 
 /// What a Release says now, whatever revision of it the Target has.
 #[derive(Clone, Copy, Default)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct LiveRelease<'a> {
     pub(crate) is_terminating: bool,
     pub(crate) has_anti_affinity: bool,
@@ -45,6 +46,7 @@ pub(crate) struct LiveRelease<'a> {
     /// Its `helm.keep`.
     pub(crate) kept_kinds: &'a [String],
     pub(crate) max_uninstalls: Option<&'a str>,
+    pub(crate) has_selector: bool,
     pub(crate) rollout: Option<&'a RolloutStatus>,
 }
 

@@ -29,17 +29,19 @@ pub(super) enum UninstallPermission {
 }
 
 /// Returns the limit for the workload of `entry`: the `live` one of its Release, or else that of the entry, or else the `default`.
+/// Without any of these, a selector allows no uninstallation, because one renamed label would otherwise empty the fleet.
 pub(crate) fn of(
     release: &ObjectName,
-    live: Option<&str>,
+    (live, has_selector): (Option<&str>, bool),
     entry: &InstalledRelease,
     default: Option<Share>,
 ) -> Option<Result<Share, String>> {
-    match live.map(str::to_owned).or_else(|| entry.entry().max_uninstalls) {
+    let entry = entry.entry();
+    match live.or(entry.max_uninstalls.as_deref()) {
         Some(text) => {
             Some(text.parse().map_err(|why| format!("spec.maxUninstalls of Release {release} {why}")))
         }
-        None => default.map(Ok),
+        None => default.or((has_selector || entry.has_selector).then_some(Share::Count(0))).map(Ok),
     }
 }
 
@@ -49,7 +51,8 @@ pub(super) fn applying(
     release: &ObjectName,
     entry: &InstalledRelease,
 ) -> Option<Result<Share, String>> {
-    of(release, facts.fleet.release(release).and_then(|it| it.max_uninstalls), entry, facts.default_limit)
+    let live = facts.fleet.release(release).unwrap_or_default();
+    of(release, (live.max_uninstalls, live.has_selector), entry, facts.default_limit)
 }
 
 /// Returns whether the Target may uninstall the workload of `entry` now.
@@ -89,6 +92,25 @@ mod tests {
     use UninstallPermission::{Exceeded, Unannounced, Within};
 
     use super::*;
+
+    #[test]
+    fn the_field_comes_first_and_then_the_flag_and_then_the_selector() {
+        // What the Release and the entry say, each as the field and whether there is a selector.
+        for (live, recorded, flag, expected) in [
+            ((Some("3"), true), (Some("2"), false), Some("1"), Some("3")),
+            ((None, false), (Some("2"), false), Some("1"), Some("2")),
+            ((None, true), (None, true), Some("1"), Some("1")),
+            ((None, true), (None, false), None, Some("0")),
+            ((None, false), (None, true), None, Some("0")),
+            ((None, false), (None, false), None, None),
+        ] {
+            let (max_uninstalls, has_selector) = (recorded.0.map(str::to_owned), recorded.1);
+            let entry = solar_api::BootstrapRelease { max_uninstalls, has_selector, ..Default::default() };
+            let (name, share) = (ObjectName::new("n", "web"), |it: &str| it.parse::<Share>().unwrap());
+            let found = of(&name, live, &InstalledRelease::of("web", &entry), flag.map(share));
+            assert_eq!(found, expected.map(share).map(Ok), "{live:?} {recorded:?} {flag:?}");
+        }
+    }
 
     #[test]
     fn a_target_uninstalls_only_within_the_limit_and_after_the_others_can_count_it() {

@@ -90,7 +90,7 @@ impl<'a> Neighbours<'a> {
             NextEntry::NotReached if runs => None,
             // The dependent returns to what has run with it before.
             _ if runs && bound.is_undone(self.facts) => None,
-            _ if bound.is_unchanged(self.facts) => None,
+            _ if bound.is_unchanged() => None,
             _ => Some((Cause::Waits, format!("Release {release} waits for its dependency, Release {other}"))),
         }
     }
@@ -110,11 +110,7 @@ impl<'a> Neighbours<'a> {
             .is_some_and(|(state, id)| id != state.stable && rollout::was_stable(state, id));
         let is_expedited =
             state.is_some_and(|it| it.expedited && Some(&*it.revision) == bound.next_revision());
-        !(keeps_revision
-            || goes_back
-            || is_expedited
-            || bound.is_undone(self.facts)
-            || bound.is_unchanged(self.facts))
+        !(keeps_revision || goes_back || is_expedited || bound.is_undone(self.facts) || bound.is_unchanged())
     }
 
     /// Returns the hold for `bound` if no bound Release has the unique name of its dependency.

@@ -76,15 +76,13 @@ impl<'a> Bound<'a> {
     }
 
     /// Returns whether its new entry would give the workload nothing new.
-    pub(super) fn is_unchanged(&self, facts: &Facts<'_>) -> bool {
+    pub(super) fn is_unchanged(&self) -> bool {
         let (Some(last), Some(accepted), NextEntry::Deliver(digest)) =
             (self.last, self.accepted(), &self.outcome)
         else {
             return false;
         };
-        last.presence() == Presence::Running
-            && last.entry().digest == *digest
-            && last.has_values(accepted.values.as_ref(), facts.target.userdata)
+        last.presence() == Presence::Running && last.entry().digest == *digest && accepted.has_its_values
     }
 }
 
@@ -171,7 +169,7 @@ fn unchecked(facts: &Facts<'_>, bound: &Bound<'_>) -> Option<NextEntry> {
     let needs_checks =
         bound.accepted()?.has_limits && matches!(bound.outcome, NextEntry::Deliver(_)) && !facts.is_preview;
     let runs_already =
-        || bound.last.is_some_and(|last| last.release() == *bound.release) && bound.is_unchanged(facts);
+        || bound.last.is_some_and(|last| last.release() == *bound.release) && bound.is_unchanged();
     if !needs_checks || runs_already() {
         return None;
     }

@@ -34,6 +34,7 @@ pub(super) enum Binding<'a> {
 }
 
 /// What is known about an accepted Release, apart from other Releases.
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct AcceptedRelease<'a> {
     pub(crate) release: &'a ObjectName,
     pub(crate) unique_name: &'a str,
@@ -49,7 +50,9 @@ pub(crate) struct AcceptedRelease<'a> {
     /// The identity that this chart gives its workload.
     pub(crate) identity: Option<&'a str>,
     /// What it takes from the Target.
-    pub(crate) values: Option<TargetValues>,
+    pub(crate) values: Option<&'a TargetValues>,
+    /// Whether its entry has these very values.
+    pub(crate) has_its_values: bool,
     /// Whether the Target has that.
     pub(crate) checked: Checked,
     /// How its chart compares with its entry, if that has `aheadSince`.

@@ -13,7 +13,7 @@ use solar_api::{self as api, ChartState};
 
 use super::vanished::{self, Role};
 use crate::delivery::hold_reason::HoldReason;
-use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
+use crate::delivery::{Contact, Delivery, Evidence, Facts, Fresh, Pushed, Seen, State};
 use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
@@ -36,6 +36,7 @@ use crate::time::retry;
 /// The report of a Target, beside its charts.
 pub(crate) struct Comparison<'a> {
     view: View<'a>,
+    past: &'a Past,
     releases: &'a Releases,
     next: &'a NextChart,
     contact: Contact,
@@ -81,12 +82,13 @@ impl<'a> Comparison<'a> {
         let comparison = Self {
             vanished: BTreeMap::new(),
             view: *view,
+            past,
             releases: parts.releases,
             next: parts.next,
             contact,
             evidence,
             reported: evidence.iter().flat_map(|it| &it.report.releases).map(|it| (&*it.name, it)).collect(),
-            pushed: pushed(view, owned, past, parts),
+            pushed: pushed(owned, past, parts),
             planned: past.planned_entries().unwrap_or_default().iter().map(|it| &*it.repository).collect(),
             current: current.filter(|it| !it.is_superseded).map(|it| it.version),
         };
@@ -97,7 +99,7 @@ impl<'a> Comparison<'a> {
         let status = LazyCell::new(|| self.view.target.status.get());
         let failure = |bound: &'a BoundRelease| {
             let has = Seen::of(self.facts(bound, None)).contents.filter(|it| *it != Contents::Workloads)?;
-            let id = bound.release.content.id(&bound.version);
+            let id = bound.id(self.view.cache);
             Some((
                 &bound.release.meta.name,
                 vanished::failure(&status, &bound.release, bound.unique_name(), &id, has)?,
@@ -107,8 +109,8 @@ impl<'a> Comparison<'a> {
     }
 
     /// Notes in `status` what the workloads of the last pushed bootstrap chart consist of.
-    pub(crate) fn record_contents(&self, past: &Past, status: &mut api::TargetStatus) {
-        let Some((task, evidence)) = past.pushed_task().zip(self.evidence) else { return };
+    pub(crate) fn record_contents(&self, status: &mut api::TargetStatus) {
+        let Some((task, evidence)) = self.past.pushed_task().zip(self.evidence) else { return };
         let cache = self.view.cache;
         let seen = |installed: &InstalledRelease| {
             let chart = self.reported.get(&*installed.name)?;
@@ -120,8 +122,11 @@ impl<'a> Comparison<'a> {
                 Some(Pushed { digest: PayloadHash::of_digest(&entry.digest)?, since: None, takes_values })
             });
             // Without stages, only the current content has a known id, and only an annotation asks for it.
-            let id =
-                installed.revision.as_ref().map(|it| rollout::id_in(&it.name).to_owned()).or_else(|| {
+            let id = installed
+                .revision
+                .as_ref()
+                .map(|it| rollout::counted_as(cache, release, rollout::id_in(&it.name)).to_owned())
+                .or_else(|| {
                     current.and(release.allowed_empty.as_ref())?;
                     Some(release.content.id(cache.component_versions.get(release.version()?)?))
                 });
@@ -188,10 +193,11 @@ impl<'a> Comparison<'a> {
             seen: Seen::default(),
             report: view.cache.reports.get(view.name()).map(|report| report.version),
             baseline: self.releases.baselines.get(release).cloned().unwrap_or_default(),
+            fresh: None,
         };
         let mut deliveries = BTreeMap::new();
         for bound in &self.releases.accepted {
-            let (name, content) = (&bound.release.meta.name, bound.release.content.id(&bound.version));
+            let (name, content) = (&bound.release.meta.name, bound.id(view.cache));
             let standstill = standstill_of(name);
             let facts = self.facts(bound, standstill.as_ref());
             let state = match (State::of(facts), facts.chart.and_then(|it| self.withheld(bound, it))) {
@@ -204,6 +210,8 @@ impl<'a> Comparison<'a> {
             };
             let mut delivery = delivery(name, Some(content.into()), state).with_seen(facts);
             delivery.seen.earlier_contents = vanished::recorded(status, bound.unique_name());
+            let is_edited = bound.awaits_turn(view, self.past);
+            delivery.fresh = bound.input.fresh.clone().map(|it| Fresh { is_edited, ..it });
             deliveries.insert(name, delivery);
         }
         let answers: BTreeMap<_, _> =
@@ -398,12 +406,7 @@ pub(crate) fn push_time(status: &api::RenderTaskStatus) -> Option<Timestamp> {
 }
 
 /// Returns the accepted releases whose current content is in the last pushed bootstrap chart.
-fn pushed<'a>(
-    view: &View<'_>,
-    owned: &Owned,
-    past: &Past,
-    parts: Parts<'a>,
-) -> BTreeMap<&'a ObjectName, Pushed> {
+fn pushed<'a>(owned: &Owned, past: &Past, parts: Parts<'a>) -> BTreeMap<&'a ObjectName, Pushed> {
     let Some(task) = past.pushed_task() else { return BTreeMap::new() };
     let entries: BTreeMap<&str, _> = task.installs.iter().map(|it| (&*it.name, it)).collect();
     let rendered =
@@ -415,19 +418,21 @@ fn pushed<'a>(
     let find = |bound: &'a BoundRelease| {
         let (name, installed) = (&bound.release.meta.name, entries.get(bound.unique_name())?);
         let entry = installed.entry();
-        let values =
-            bound.release.content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, view.target));
         let revision = bound.revision.as_ref().map(|it| it.meta.name.to_string());
         let is_current = (&entry.revision, entry.removal) == (&revision, None)
-            && (values.is_none() && entry.target_values.is_none()
-                || installed.has_values(values.as_ref(), view.target.userdata));
+            && entry.overrides.as_ref().is_none_or(|it| *it == bound.input.reading.positions())
+            && bound.input.is_in(installed);
         // A revision names its content, even if the Target cannot render it again, as with a newer template.
         let own_task = rendered.get(&(bound.unique_name(), &entry.digest)).copied();
         let status = own_task.or(revision.map(|_| task)).filter(|_| is_current)?.status.get();
         let since = push_time(&status);
         Some((
             name,
-            Pushed { digest: PayloadHash::of_digest(&entry.digest)?, since, takes_values: values.is_some() },
+            Pushed {
+                digest: PayloadHash::of_digest(&entry.digest)?,
+                since,
+                takes_values: bound.input.wanted.is_some(),
+            },
         ))
     };
     parts.releases.accepted.iter().filter_map(find).collect()

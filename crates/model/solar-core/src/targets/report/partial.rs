@@ -12,13 +12,13 @@ use super::installed::push_time;
 use super::vanished;
 use crate::charts::layout;
 use crate::delivery::hold_reason::HoldReason;
-use crate::delivery::{Baseline, Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
+use crate::delivery::{Baseline, Contact, Delivery, Evidence, Facts, Fresh, Pushed, Seen, State};
 use crate::naming::hash::PayloadHash;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::CachedRenderTask;
 use crate::reporting::condition::{self, Status};
-use crate::rollout::id_in;
+use crate::rollout::{counted_as, id_in};
 use crate::store::cache::Cache;
 use crate::store::table::{CachedObject as _, IndexKey};
 use crate::target_report::last_observation;
@@ -57,6 +57,10 @@ pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) 
             seen: Seen::default(),
             report: report.map(|it| it.version),
             baseline: Baseline::default(),
+            fresh: status
+                .edited
+                .contains(&release.to_string())
+                .then(|| Fresh { is_edited: true, ..Fresh::default() }),
         };
         let delivery = if let Some(state) =
             held.map(held::state_of).or_else(|| Some(State::Refused(refusal(binding)?.into())))
@@ -103,7 +107,8 @@ fn as_pushed(
         bootstrap.installs.iter().find(|it| *it.repository == *path && !it.presence().has_begun_removal())?;
     let (entry, status) = (installed.entry(), bootstrap.status.get());
     let content: Option<Box<str>> = if let Some(revision) = &installed.revision {
-        Some(id_in(&revision.name).into())
+        let id = id_in(&revision.name);
+        Some(cache.releases.get(&delivery.release).map_or(id, |it| counted_as(cache, it, id)).into())
     } else {
         let release =
             cache.releases.get(&delivery.release).filter(|it| has_current_content(it, &entry.tag))?;

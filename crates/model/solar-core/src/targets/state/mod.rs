@@ -39,7 +39,7 @@ pub struct TargetState {
     missing: BTreeMap<Missing, Moment>,
     begun: Begun,
     /// As in [`TargetMemory`].
-    values: BTreeMap<PayloadHash, Result<PayloadHash, String>>,
+    values: BTreeMap<PayloadHash, Result<Arc<str>, String>>,
     /// As in [`TargetMemory`], with the time of the answer.
     unwatched: Option<(Result<Vec<ObjectName>, String>, Moment)>,
     /// The number of ReleaseBindings at the last reconcile before the first bootstrap chart.

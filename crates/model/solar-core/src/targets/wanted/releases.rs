@@ -9,6 +9,8 @@ use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::identities::Assigned;
 use super::resolver::{self, Candidate, FilterReason, Filtered};
+use super::target_values::Checks;
+use super::turn::{self, Input};
 use super::unaccepted::{self, Lack, Treatment, Unaccepted};
 use super::{baseline, finding, rivals};
 use crate::access::pull_secret::{self, PullSecrets};
@@ -19,11 +21,12 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
 use crate::relations::grant;
-use crate::release::CachedRelease;
+use crate::release::{CachedRelease, shorthand};
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;
 use crate::reporting::condition::Wanted;
 use crate::rollout::{self, CachedRevision, CachedRollout};
+use crate::store::cache::Cache;
 use crate::store::memo::Memo;
 use crate::store::table::IndexKey;
 use crate::targets::base::acceptance::Acceptance;
@@ -41,9 +44,33 @@ pub(crate) struct BoundRelease {
     pub(crate) revision: Option<Arc<CachedRevision>>,
     /// The ReferenceGrant whose limits it keeps, if it has any.
     pub(crate) grant: Option<Arc<CachedGrant>>,
+    /// What it gets from the Target.
+    pub(crate) input: Arc<Input>,
 }
 
 impl BoundRelease {
+    /// Returns the id under which the Release counts this Target.
+    pub(crate) fn id(&self, cache: &Cache) -> String {
+        match &self.revision {
+            Some(revision) => rollout::counted_as(cache, &self.release, revision.id()).to_owned(),
+            None => self.release.content.id(&self.version),
+        }
+    }
+
+    /// Returns whether an edit of the Target waits for its turn. After a restore or a rebuild, it waits for a person instead.
+    pub(crate) fn awaits_turn(&self, view: &View<'_>, past: &Past) -> bool {
+        self.input.is_edited()
+            && continued(view, past, &self.release).is_none_or(|it| it.ahead_since().is_none())
+    }
+
+    /// Returns `hasSelector` for its entry. The binding outlives a removed selector for a moment.
+    pub(crate) fn has_selector(&self) -> bool {
+        let release = &self.release;
+        let is_selected =
+            || self.binding.profile().is_some_and(|it| it.0 == shorthand::profile_name(&release.meta.name));
+        release.max_uninstalls.is_none() && (release.selector.is_some() || is_selected())
+    }
+
     /// Returns the settings for its chart, or `None` if they are those of the Release.
     pub(crate) fn amended_settings(&self, assigned: &Assigned) -> Option<WorkloadSettings> {
         let stated = self.release.content.settings();
@@ -95,6 +122,8 @@ pub(crate) struct Releases {
     pub(crate) acceptances: Vec<Acceptance>,
     /// What Releases with stages have to learn from the workloads that they continue.
     pub(crate) baselines: Baselines,
+    /// The values that were looked up in the userdata.
+    pub(crate) checks: Checks,
 }
 
 impl Releases {
@@ -153,8 +182,9 @@ pub(crate) fn collect(view: &View<'_>, owned: &Owned, past: &Past) -> Releases {
     let (visible, ungranted): (Vec<_>, Vec<_>) =
         view.cache.release_bindings.by(&key).cloned().partition(|binding| is_visible(view, binding));
     let (mut bound, mut lacking, mut baselines) = (Vec::new(), Vec::new(), Baselines::new());
+    let mut checks = Checks::default();
     for binding in &visible {
-        match look_up(view, past, binding, &mut baselines) {
+        match look_up(view, past, binding, &mut baselines, &mut checks) {
             Ok(release) => bound.push(release),
             Err(lack) => lacking.push((&**binding, lack)),
         }
@@ -176,6 +206,7 @@ pub(crate) fn collect(view: &View<'_>, owned: &Owned, past: &Past) -> Releases {
         filtered,
         unaccepted,
         baselines,
+        checks,
         secrets: pull_secret::resolve(view.cache, view.name()),
         secrets_of_teams: teams.into_iter().map(secrets_of).collect(),
     }
@@ -210,6 +241,7 @@ fn look_up(
     past: &Past,
     binding: &Arc<CachedReleaseBinding>,
     baselines: &mut Baselines,
+    checks: &mut Checks,
 ) -> Result<BoundRelease, Lack> {
     let name = &binding.meta.name;
     let readable =
@@ -228,8 +260,16 @@ fn look_up(
         );
         return Err(Lack::Decision(sentence));
     }
-    let revision =
-        release.rollout.as_ref().map(|it| pick(view, past, binding, release, it, baselines)).transpose()?;
+    let last = (release.rollout.is_some() || release.content.takes_values())
+        .then(|| continued(view, past, release))
+        .flatten();
+    let (revision, input) = if let Some(of) = release.rollout.as_deref() {
+        let picked = pick(view, past, binding, release, of, baselines)?;
+        let (revision, input) = turn::take(view, checks, (of, picked), last);
+        (Some(revision), input)
+    } else {
+        (None, Input::now(view, checks, (&binding.release, &release.content), last))
+    };
     let release = match &revision {
         Some(it) => Arc::new(CachedRelease { content: it.content.clone(), ..CachedRelease::clone(release) }),
         None => release.clone(),
@@ -261,7 +301,8 @@ fn look_up(
         &view.name().namespace,
     );
     let grant = permit.clone().unwrap_or_default().cloned();
-    let bound = BoundRelease { binding: binding.clone(), version, release, revision, grant };
+    let bound =
+        BoundRelease { binding: binding.clone(), version, release, revision, grant, input: Arc::new(input) };
     // `Place` takes this Target out of the stages of the Release, and the rollout then picks another revision for it. So a conflict
     // over a field of the revision must not give `Place`: the next revision could end the conflict, and the Target would go back and
     // forth between the two.
@@ -271,6 +312,12 @@ fn look_up(
         Some((_, why)) => Err(Lack::Place(why)),
         None => permit.map(|_| bound).map_err(Lack::Permission),
     }
+}
+
+/// Returns the entry of the workload of `release`, even if its removal has begun, or if an earlier Release has installed it.
+fn continued<'a>(view: &View<'_>, past: &'a Past, release: &CachedRelease) -> Option<&'a InstalledRelease> {
+    let own = past.entry_at(&repository(view, &release.meta.name));
+    own.filter(|it| !it.presence().is_dropped()).or_else(|| baseline::entry(view, past, release))
 }
 
 /// Returns the revision of `release` for this Target, or what is missing.

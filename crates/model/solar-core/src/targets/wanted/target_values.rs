@@ -1,5 +1,7 @@
 //! Checks that a Target has the values that a Release takes from it. One missing key would fail the whole bootstrap chart.
 
+use std::sync::Arc;
+
 use solar_api::{JsonObject, TargetValues};
 
 use crate::charts::values;
@@ -18,7 +20,7 @@ pub(crate) enum Checked {
 }
 
 /// The checks of one decision that need the userdata.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Checks {
     /// The keys of the results in the actor's memory that were used.
     pub(crate) used: Vec<PayloadHash>,
@@ -35,54 +37,40 @@ fn key(wanted: &TargetValues, userdata: PayloadHash) -> PayloadHash {
 pub fn check_values(
     wanted: &[TargetValues],
     userdata: &JsonObject,
-) -> impl Iterator<Item = (PayloadHash, Result<PayloadHash, String>)> {
+) -> impl Iterator<Item = (PayloadHash, Result<Arc<str>, String>)> {
     let hash = PayloadHash::of_object(Some(userdata));
     wanted.iter().map(move |wanted| (key(wanted, hash), take(wanted, userdata)))
 }
 
-fn take(wanted: &TargetValues, userdata: &JsonObject) -> Result<PayloadHash, String> {
-    values::from_target(wanted, userdata).map(|values| PayloadHash::of_object(Some(&values)))
-}
-
-/// Returns whether the workload of `last` has the very values that are `wanted`. They must have been [checked](Checks::check).
-pub(crate) fn are_running(view: &View<'_>, wanted: Option<&TargetValues>, last: &InstalledRelease) -> bool {
-    let (target, has_its_rules) = (view.target, last.entry().target_values.as_ref() == wanted);
-    let Some(wanted) = wanted.filter(|it| has_its_rules && values::reads_userdata(it)) else {
-        return has_its_rules;
-    };
-    let taken = if target.has_userdata() {
-        view.memory.values.get(&key(wanted, target.userdata)).and_then(|it| it.clone().ok())
-    } else {
-        take(wanted, &JsonObject::new()).ok()
-    };
-    last.has_values(Some(wanted), target.userdata) || taken.is_some() && taken == last.taken_values()
+fn take(wanted: &TargetValues, userdata: &JsonObject) -> Result<Arc<str>, String> {
+    values::from_target(wanted, userdata).map(|values| values::to_text(&values))
 }
 
 impl Checks {
-    /// Checks `wanted` for a workload whose entry is `last`.
-    pub(crate) fn check(
+    /// Takes `wanted` from the Target, for a workload whose entry is `last`. The values are known if they are usable.
+    pub(crate) fn take(
         &mut self,
         view: &View<'_>,
         wanted: &TargetValues,
         last: Option<&InstalledRelease>,
-    ) -> Checked {
+    ) -> (Checked, Option<Arc<str>>) {
         let target = view.target;
         // Userdata beyond its limit stops the whole Target.
         if target.excess.is_some() || last.is_some_and(|last| last.has_values(Some(wanted), target.userdata))
         {
-            return Checked::Usable;
+            return (Checked::Usable, last.and_then(InstalledRelease::taken_values));
         }
-        let fault = if target.has_userdata() && values::reads_userdata(wanted) {
+        let taken = if target.has_userdata() && values::reads_userdata(wanted) {
             let key = key(wanted, target.userdata);
             let Some(result) = view.memory.values.get(&key) else {
                 self.open.push(wanted.clone());
-                return Checked::Unknown;
+                return (Checked::Unknown, None);
             };
             self.used.push(key);
-            result.clone().err()
+            result.clone()
         } else {
-            values::from_target(wanted, &JsonObject::new()).err()
+            take(wanted, &JsonObject::new())
         };
-        fault.map_or(Checked::Usable, Checked::Unusable)
+        taken.map_or_else(|why| (Checked::Unusable(why), None), |values| (Checked::Usable, Some(values)))
     }
 }

@@ -78,6 +78,7 @@ impl Fleet for FakeFleet<'_> {
     fn release(&self, release: &ObjectName) -> Option<LiveRelease<'_>> {
         let Some(it) = self.scene.about("release", release) else { return Some(LiveRelease::default()) };
         (!it.has("gone")).then(|| LiveRelease {
+            has_selector: false,
             is_terminating: it.has("terminating"),
             has_anti_affinity: it.has("selector"),
             keeps_workload: it.has("keep"),

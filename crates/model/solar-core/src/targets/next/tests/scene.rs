@@ -349,11 +349,16 @@ impl<'a> Scene<'a> {
 
         let dependency = |name: &str| Dependency { name: name.to_owned() };
         let parts = |it: &Statement<'_>| {
-            (it.progress(), it.identity(), it.list("needs").into_iter().map(dependency).collect())
+            (
+                it.progress(),
+                it.identity(),
+                it.list("needs").into_iter().map(dependency).collect(),
+                it.values(),
+            )
         };
-        let parts: Vec<(_, _, Vec<_>)> = self.all("accepts").map(parts).collect();
+        let parts: Vec<(_, _, Vec<_>, _)> = self.all("accepts").map(parts).collect();
         let mut accepted = Vec::new();
-        for (it, (chart, identity, depends_on)) in self.all("accepts").zip(&parts) {
+        for (it, (chart, identity, depends_on, values)) in self.all("accepts").zip(&parts) {
             let own = past.entries().iter().position(|entry| *entry.repository == it.path());
             let by_name = past.entries().iter().position(|entry| *entry.name == *it.unique_name());
             accepted.push(AcceptedRelease {
@@ -365,7 +370,10 @@ impl<'a> Scene<'a> {
                 obstacle: it.has("obstacle").then(|| (Cause::HeldBack, "why".to_owned())),
                 chart: Some(chart),
                 identity: Some(identity),
-                values: it.values(),
+                values: values.as_ref(),
+                has_its_values: own
+                    .or(by_name)
+                    .is_some_and(|at| past.entries()[at].has_values(values.as_ref(), view.target.userdata)),
                 checked: match (it.has("lacking"), it.has("unread")) {
                     (true, _) => Checked::Unusable("why".to_owned()),
                     (_, true) => Checked::Unknown,
