@@ -193,7 +193,7 @@ fn wait_follows_commits_with_an_account_that_only_reads() {
     team.repository.write("README.md", "No Release changes.");
     team.merge().writes(&[]);
     wait("").gives(0, &["No workload is affected", "unrelated failure", "no database"]);
-    team.release("db", "targetSelector: {}");
+    team.release("db", "targetSelector: {}, maxUninstalls: 100%");
     team.merge().writes(&["db"]);
     wait("").gives(0, &["db"]);
 
