@@ -294,6 +294,33 @@ fn a_missing_key_holds_the_workload_and_makes_no_revision() {
 }
 
 #[test]
+fn a_record_that_cannot_be_read_holds_the_workload_until_its_next_batch() {
+    on_paused_time(|| async {
+        let mut sim = usual(seven_for("env"), json!({})).await;
+        // The spec of a RenderTask is immutable.
+        let name = "rendertasks.solar.opendefense.cloud";
+        let mut crd = sim.server.get_object("CustomResourceDefinition", "", name).unwrap();
+        crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["x-kubernetes-validations"] = json!([]);
+        crd["metadata"] = json!({ "name": name });
+        sim.server.apply_crd(crd).unwrap();
+        let name = format!("render-tgt-r-1-{}", versions(&sim)[1]);
+        let mut task = sim.server.get_object("RenderTask", "fleet", &name).unwrap();
+        task["spec"]["bootstrap"]["input"]["releases"]["web"]["overrides"] = json!([5]);
+        task["metadata"].as_object_mut().unwrap().remove("resourceVersion");
+        sim.server.install(task).unwrap();
+        restart(&mut sim, "second", "third");
+        relabel(&sim, &["r-1"], json!({ "env": null })).await;
+        stays(&sim, ROLLOUT, &[1, 7, 7]).await;
+        let said = sim.condition("Release", "fleet", "web", "Deliverable").unwrap().2;
+        assert!(said.contains("fleet/r-1") && said.contains("unreadable record"), "{said}");
+        relabel(&sim, &["r-1"], json!({ "env": "live" })).await;
+        edit(&sim, json!({ "values": { "image": "next" } })).await;
+        pass(ROLLOUT).await;
+        expect(&sim, "Complete", &[1, 7, 7]);
+    });
+}
+
+#[test]
 fn wait_follows_an_edit_through_its_stages_and_is_red_for_a_typo() {
     on_paused_time(|| async {
         let mut web = stages(json!({ "soak": "30s" }), json!({}));

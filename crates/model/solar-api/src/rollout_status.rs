@@ -179,7 +179,7 @@ impl RolloutStatus {
 pub struct TargetEdits {
     /// The id of the revision with the same content and no edits.
     pub content: String,
-    /// A hash of the edits, including those that the rollout has taken along. Once they are withdrawn, only other edits start a rollout.
+    /// A hash of all edits in the rollout, including later ones. After a withdrawal, only a different hash starts a rollout.
     pub hash: String,
 }
 

@@ -478,7 +478,7 @@ impl Run<'_> {
 
     fn start(&mut self, at: usize) -> Flow {
         self.await_checks(at)?;
-        // The other half of a rename may be on its way, and then nobody has to be asked.
+        // The other half of a rename may be on its way, which makes the approval unnecessary.
         if self.loss(at).is_some() {
             self.await_rest()?;
         }

@@ -44,7 +44,7 @@ impl Input {
         Self { reading, wanted, checked, held: None, earlier: Vec::new(), fresh: None, is_unreadable: false }
     }
 
-    /// Returns whether its values differ from those that a new reading would give.
+    /// Returns whether a new reading would change its values.
     pub(crate) fn is_edited(&self) -> bool {
         self.fresh.as_ref().is_some_and(|it| it.is_edited)
     }
