@@ -1,11 +1,14 @@
 //! The time and the memory of `plan` without a cluster, for a change to one of 50 Releases. The argument is the number of
 //! Targets, 1,000 by default. The last rows repeat the first with the stages in a defaults.yaml. It needs `make tools`. If `BASELINE` names another build of the program, the two take turns.
+//! Then it compares `plan --render` with Helm alone, for a Release with a hostname for each Target.
 //! Prints figures and asserts nothing about them.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement on the machine's clock")]
 
 use std::ffi::{OsStr, OsString};
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::Stdio;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -22,15 +25,10 @@ fn main() {
     write_targets(&repository, count);
     write_releases(&repository, false);
     repository.commit("Begin");
-    repository.replace("apps/app-0/map.yaml", "text: a", "text: b");
+    repository.replace("apps/app-1/map.yaml", "text: a", "text: b");
 
-    let (bin, log) = (repository.outside.path().join("bin"), repository.outside.path().join("calls"));
-    repository.write(
-        "../bin/helm",
-        format!("#!/bin/sh\necho >>{}\nexec {} \"$@\"\n", log.display(), helm.display()),
-    );
-    std::fs::set_permissions(bin.join("helm"), std::fs::Permissions::from_mode(0o755)).unwrap();
-    let path = format!("{}:{}", bin.display(), repository.output("printenv", &["PATH"]).trim());
+    let log = repository.outside.path().join("calls");
+    let path = with_wrapper(&repository, &helm, &format!("echo >>{}", log.display()));
 
     println!("{count} Targets with {RELEASES} Releases each, of which one changes; medians of {ROUNDS} runs");
     let baseline = std::env::var_os("BASELINE").map(|program| ("baseline", program));
@@ -55,18 +53,79 @@ fn main() {
     };
     row("plan", &[], all);
     row("plan --render", &["--render"], all);
-    repository.write("apps/app-0/new.yaml", config_map("new", "text: a"));
+    repository.write("apps/app-1/new.yaml", config_map("new", "text: a"));
     row("plan --render, a new object", &["--render"], all);
     let role = "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: new}\n";
-    repository.write("apps/app-0/new.yaml", role);
+    repository.write("apps/app-1/new.yaml", role);
     row("the same without a namespace", &["--render"], all);
 
-    std::fs::remove_file(repository.root.join("apps/app-0/new.yaml")).unwrap();
+    std::fs::remove_file(repository.root.join("apps/app-1/new.yaml")).unwrap();
     write_releases(&repository, true);
     repository.commit("Move the stages to the defaults");
-    repository.replace("apps/app-0/map.yaml", "text: a", "text: b");
+    repository.replace("apps/app-1/map.yaml", "text: a", "text: b");
     row("plan with defaults", &[], own);
     row("plan --render with defaults", &["--render"], own);
+
+    repository.commit("Change one Release");
+    repository.replace("apps/app-0/map.yaml", "text: a", "text: b");
+    beside_helm("an edit of a folder", &repository, &helm);
+    repository.commit("Change a Release with hostnames");
+    repository.output("helm", &["create", "apps/shop"]);
+    repository.write("apps/shop/templates/map.yaml", config_map("shop", "host: '{{ .Values.host }}'"));
+    let spec = json!({
+        "chart": { "url": "file://../apps/shop" },
+        "targetSelector": {},
+        "targetNamespace": "shop",
+        "valuesFromTarget": [{ "from": "userdata.site", "to": "host" }],
+    });
+    repository.write("fleet/shop.yaml", release("shop", spec));
+    beside_helm("a new Helm chart", &repository, &helm);
+}
+
+/// Returns a PATH on which each call of Helm first runs `script`.
+fn with_wrapper(repository: &Repository, helm: &Path, script: &str) -> String {
+    let bin = repository.outside.path().join("bin");
+    repository.write("../bin/helm", format!("#!/bin/sh\n{script}\nexec {} \"$@\"\n", helm.display()));
+    std::fs::set_permissions(bin.join("helm"), std::fs::Permissions::from_mode(0o755)).unwrap();
+    format!("{}:{}", bin.display(), repository.output("printenv", &["PATH"]).trim())
+}
+
+/// Records the calls of Helm that `plan --render` makes. Then prints the time of the plan, and of those calls on all cores.
+fn beside_helm(title: &str, repository: &Repository, helm: &Path) {
+    let (record, program) = (tempfile::tempdir().unwrap(), OsStr::new("solar-controller"));
+    let script = format!(
+        r#"[ "$1" = template ] && copy=$(mktemp -d {}/XXXXXXXX) && cp ./*.* "$copy" && printf '%s\n' "$@" >"$copy/arguments""#,
+        record.path().display()
+    );
+    measure(repository, program, &with_wrapper(repository, helm, &script), &["--render"]);
+    let (planned, peak) =
+        measure(repository, program, repository.output("printenv", &["PATH"]).trim(), &["--render"]);
+
+    let calls: Vec<_> = record.path().read_dir().unwrap().map(|it| it.unwrap().path()).collect();
+    let (count, calls, began) = (calls.len(), Mutex::new(calls), Instant::now());
+    let next = || calls.lock().unwrap().pop();
+    std::thread::scope(|scope| {
+        for _ in 0..=std::thread::available_parallelism().unwrap().get() {
+            scope.spawn(|| {
+                while let Some(folder) = next() {
+                    let arguments = std::fs::read_to_string(folder.join("arguments")).unwrap();
+                    let mut command = Command::new(helm);
+                    command.args(arguments.lines()).current_dir(&folder).env_clear().env("HOME", &folder);
+                    assert!(
+                        command.output().unwrap().status.success(),
+                        "Helm has failed in {}",
+                        folder.display()
+                    );
+                }
+            });
+        }
+    });
+    let (planned, alone, peak) = (planned.as_secs_f64(), began.elapsed().as_secs_f64(), peak >> 10);
+    println!(
+        "{title}, with a hostname for each Target: {planned:.1} s and {peak} MiB, {:.2} times the {alone:.1} s of its {count} calls \
+         of Helm",
+        planned / alone
+    );
 }
 
 fn write_targets(repository: &Repository, count: usize) {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{ErrorKind, Write as _};
-use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -146,7 +145,7 @@ fn tools(args: &ConvertArgs) -> Tools<'_> {
     let plain_http = if args.plain_http { PlainHttp::Everywhere } else { PlainHttp::Nowhere };
     Tools {
         rendering: Rendering {
-            sample: NonZeroUsize::MAX,
+            sample: None,
             kube_version: None,
             api_versions: &[],
             plain_http: args.plain_http,

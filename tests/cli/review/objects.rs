@@ -32,17 +32,25 @@ fn targets_with_the_same_difference_are_one_group_whatever_their_values() {
     repository.replace("app/templates/map.yaml", "site: '", "site: 'at ");
     let each = ["canary", "a", "b"].map(|it| format!("{it}: change ConfigMap web"));
     assert_eq!(plan(&repository, "--render -o json").groups(), each);
-    plan(&repository, "--render --sample 1").is(1, &["rendered for 1 of these Targets"]);
+    let limited = |flags: &str| plan(&repository, &format!("--render --sample 1 {flags}"));
+    assert_eq!(limited("-o json").groups(), ["canary: change ConfigMap web", "a, b: "]);
+    limited("--fail-on doubt").is(1, &["on 2 Targets: NOT RENDERED", "--sample leaves it out"]);
+    limited("--fail-on danger,canary").is(0, &[]);
 }
 
 #[test]
-fn helm_is_called_for_groups_and_only_for_releases_that_change() {
+fn helm_is_called_once_for_each_distinct_input_of_a_release_that_changes() {
     let Some(repository) = fleet() else { return };
     repository.write("app/map.yaml", config_map("web", "text: a, site: '${SITE}'"));
     repository.write("other/map.yaml", config_map("other", "text: a"));
-    name(&repository, "web", json!({ "valuesFromTarget": [{ "from": "name", "to": "variables.SITE" }] }));
+    name(
+        &repository,
+        "web",
+        json!({ "valuesFromTarget": [{ "from": "userdata.site", "to": "variables.SITE" }] }),
+    );
     name(&repository, "other", json!({ "chart": { "url": "file://../other" } }));
-    let many = (0..200).map(|at| target(&format!("t{at}"), json!({}), json!({})));
+    let many = (0..200)
+        .map(|at| target(&format!("t{at}"), json!({}), json!({ "site": format!("site-{}", at % 10) })));
     repository.write("fleet/many.yaml", many.collect::<Vec<_>>().join("\n---\n"));
     repository.commit("Begin");
     repository.replace("app/map.yaml", "text: a", "text: b");
@@ -53,18 +61,23 @@ fn helm_is_called_for_groups_and_only_for_releases_that_change() {
         "helm",
         &format!("echo \"$*\" >>{}\nexec {} \"$@\"", log.display(), helm.display()),
     );
-    let run = || {
-        Ran::of(
-            plan_command(&repository, "--from-git HEAD -R -f fleet --render --sample 2").env("PATH", &path),
-        )
-    };
-    run().is(1, &["on 203 Targets: 1 changed", "rendered for 2 of these Targets"]);
+    Ran::of(plan_command(&repository, "--from-git HEAD -R -f fleet --render").env("PATH", &path))
+        .is(1, &["on 203 Targets: 1 changed", "Rendering: 25 of 26"]);
     let calls = std::fs::read_to_string(log).unwrap();
-    assert!(calls.lines().count() == 4 && !calls.contains("other"), "{calls}");
+    assert!(calls.lines().count() == 26 && !calls.contains("other"), "{calls}");
+}
 
-    // If the rendered Targets differ from each other, nothing is assumed about the others.
-    repository.replace("app/map.yaml", "${SITE}", "at ${SITE}");
-    run().is(1, &["on 201 Targets: NOT RENDERED", "raise --sample"]);
+#[test]
+fn the_order_in_which_a_chart_prints_its_objects_has_no_meaning() {
+    let Some(repository) = fleet() else { return };
+    let part = config_map("{{ $name }}", "image: '{{ $name }}:{{ get $.Values.parts $name }}'");
+    chart(&repository, &format!("{{{{ range $name := keys .Values.parts }}}}\n---\n{part}\n{{{{ end }}}}"));
+    let parts: serde_json::Map<_, _> = (0..12).map(|at| (format!("part-{at}"), "v1".into())).collect();
+    name(&repository, "web", json!({ "values": { "parts": parts } }));
+    repository.commit("Begin");
+    repository.replace("fleet/web.yaml", r#""part-3":"v1""#, r#""part-3":"v2""#);
+    let ran = plan(&repository, "--render -o json");
+    assert_eq!(ran.is(1, &["part-3:v2"]).lacks("random").groups(), ["a, b, canary: change ConfigMap part-3"]);
 }
 
 #[test]
@@ -88,11 +101,11 @@ fn a_new_object_only_has_the_neighbours_rendered_that_may_have_it() {
     let (log, helm) = (repository.outside.path().join("calls"), test_bed::tool("helm").unwrap());
     let script = format!("echo \"$*\" >>{}\nexec {} \"$@\"", log.display(), helm.display());
     let path = with_script(&repository, "helm", &script);
-    // A chart that has the same name in another namespace is rendered in full.
+    // One call shows that a chart only has the same name in another namespace.
     for (object, code, variable, far, said) in [
         ("new", 1, 0, 1, "1 created"),
         ("first", 2, 1, 1, "Release fleet/variable also has ConfigMap first"),
-        ("second", 2, 0, 2, "Release fleet/chart-near also has ConfigMap second"),
+        ("second", 2, 0, 1, "Release fleet/chart-near also has ConfigMap second"),
     ] {
         repository.write("web/new.yaml", config_map(object, "text: a"));
         repository.write("../calls", "");
@@ -108,7 +121,7 @@ fn a_new_object_only_has_the_neighbours_rendered_that_may_have_it() {
 #[test]
 fn an_overlay_changes_its_own_targets_and_a_missing_variant_is_an_error() {
     let Some(repository) = Repository::example() else { return };
-    let rendered = |flags: &str| plan(&repository, &format!("--render --sample 1 {flags}"));
+    let rendered = |flags: &str| plan(&repository, &format!("--render {flags}"));
     repository.replace("applications/banner/overlays/hamburg/kustomization.yaml", "Moin", "Moin moin");
     assert_eq!(rendered("-o json").groups(), ["edge-2, lab: ", "edge-1: change ConfigMap banner"]);
     rendered("--fail-on canary").is(1, &["changes no object in its first stage"]);
@@ -321,17 +334,16 @@ fn a_name_from_a_target_is_compared_on_each_target_or_is_a_doubt() {
     name(&repository, "web", json!({ "valuesFromTarget": site() }));
     repository.commit("Begin");
     name(&repository, "two", json!({ "chart": { "url": "file://../two" }, "targetNamespace": "web" }));
-    let rendered = |sample: usize| plan(&repository, &format!("--render --fail-on doubt --sample {sample}"));
+    let rendered = |flags: &str| plan(&repository, &format!("--render --fail-on doubt {flags}"));
 
     for site in ["a", "b", "canary"] {
         repository.write("two/map.yaml", config_map(site, "text: a"));
-        rendered(3).is(2, &[&format!("on fleet/{site}: Release fleet/web also has ConfigMap {site}")]);
+        rendered("").is(2, &[&format!("on fleet/{site}: Release fleet/web also has ConfigMap {site}")]);
     }
     repository.write("two/map.yaml", config_map("other", "text: a"));
-    rendered(3).is(0, &["1 created"]);
-    rendered(2).is(1, &["whether Release fleet/web also has ConfigMap other", "raise --sample"]);
-    repository.write("two/map.yaml", "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: a}\n");
-    rendered(2).is(0, &["1 created"]);
+    rendered("--sample 3").is(0, &["1 created"]);
+    rendered("--sample 2")
+        .is(1, &["whether Release fleet/web also has ConfigMap other: --sample leaves it out"]);
 }
 
 #[test]

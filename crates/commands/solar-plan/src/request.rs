@@ -47,8 +47,8 @@ impl Request<'_> {
 
 /// How to render workloads.
 pub struct Rendering<'a> {
-    /// How many Targets are rendered if a Release has different values on each.
-    pub sample: NonZeroUsize,
+    /// The most Targets with different values that are rendered for a Release.
+    pub sample: Option<NonZeroUsize>,
     /// The version of Kubernetes, if it is known.
     pub kube_version: Option<&'a str>,
     /// The APIs that clusters have beyond the usual ones.
@@ -86,9 +86,9 @@ pub enum FailOn {
     Bypass,
     /// Something may change that the plan cannot show
     Doubt,
-    /// A change may lose data or fail, as with an immutable field, or some Targets are not rendered. Needs --render
+    /// A change may lose data or fail, as with an immutable field, or a workload cannot be rendered. Needs --render
     Danger,
-    /// Objects change in later stages but not in the first, or the first stage is not rendered. Needs --render
+    /// Objects change in later stages but not in the first, or the first stage cannot be rendered. Needs --render
     Canary,
     /// Never exit with 1, so that only errors fail the plan
     Error,

@@ -115,15 +115,9 @@ impl Chart {
 
     /// Returns whether the value `variant` is set, and picks none of the chart's variants.
     pub(crate) fn lacks_variant(&self, value: &Value) -> bool {
-        !self.variants.is_empty() && !value.is_null() && self.variant(|| value.clone()).is_none()
-    }
-
-    /// Returns the file with the objects that the value `variant` picks. Equal variants share a file.
-    pub(crate) fn variant(&self, value: impl FnOnce() -> Value) -> Option<&str> {
-        let value = (!self.variants.is_empty()).then(value)?;
         let name = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        let named = self.variants.get(&name).filter(|_| !value.is_null());
-        named.or_else(|| self.variants.get("default")).map(String::as_str)
+        let is_served = self.variants.contains_key(&name) || self.variants.contains_key("default");
+        !self.variants.is_empty() && !value.is_null() && !is_served
     }
 }
 

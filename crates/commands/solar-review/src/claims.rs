@@ -96,13 +96,6 @@ impl Claims {
             .copied()
     }
 
-    /// Returns the objects that differ from an `object` of a workload in `namespace` only in their name or their namespace.
-    pub fn rivals_of(&self, object: &ObjectChange, namespace: &str) -> BTreeSet<[String; 4]> {
-        let own = self.place([&object.group, &object.kind, &object.namespace, &object.name], namespace);
-        let is_rival = |it: &&[String; 4]| it[..2] == own[..2] && (it[2] == own[2] || it[3] == own[3]);
-        self.roles.keys().filter(is_rival).cloned().collect()
-    }
-
     pub fn has_objects_in(&self, namespace: &str) -> bool {
         self.roles.keys().any(|[_, _, of, _]| of == namespace)
     }

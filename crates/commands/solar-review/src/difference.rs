@@ -1,6 +1,7 @@
 //! The difference between the objects of a workload before and after a change.
 
 use std::collections::BTreeSet;
+use std::hash::Hash;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -17,7 +18,7 @@ const CONTEXT: usize = 2;
 const MAX_SEARCH: Duration = Duration::from_secs(5);
 
 /// What happens to an object, in the order in which it is shown.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Effect {
     /// It is deleted.
@@ -31,7 +32,7 @@ pub enum Effect {
 }
 
 /// Changed lines of an object, with those around them.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Hunk {
     /// The fields within which the first changed line lies.
     pub within: String,
@@ -42,6 +43,7 @@ pub struct Hunk {
 /// What happens to one object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct ObjectChange {
     /// What happens.
     pub action: Effect,
@@ -73,6 +75,9 @@ pub struct ObjectChange {
     /// Whether it is a Secret that Flux decrypts afterwards.
     #[serde(skip)]
     pub(crate) is_encrypted: bool,
+    /// Whether an earlier group shows the same new object.
+    #[serde(skip)]
+    pub(crate) is_repeated: bool,
 }
 
 impl ObjectChange {
@@ -98,16 +103,13 @@ impl ObjectChange {
         self.action == Effect::Change && self.danger.is_none() && self.diff.iter().all(is_label)
     }
 
-    /// Returns whether both change the same lines, whatever stands around them.
-    pub(crate) fn is_like(&self, other: &Self) -> bool {
-        fn changed(it: &ObjectChange) -> impl Iterator<Item = &String> {
-            it.diff.iter().flat_map(|hunk| {
-                hunk.lines.iter().filter(|line| !line.starts_with(' ')).chain([&hunk.within])
-            })
-        }
-        (self.action, &self.group, self.title(), &self.danger)
-            == (other.action, &other.group, other.title(), &other.danger)
-            && changed(self).eq(changed(other))
+    /// Returns what is equal for two changes of the same lines, whatever stands around them.
+    pub(crate) fn likeness(&self) -> impl Eq + Hash {
+        let changed = self
+            .diff
+            .iter()
+            .flat_map(|hunk| hunk.lines.iter().filter(|line| !line.starts_with(' ')).chain([&hunk.within]));
+        (self.action, &self.group, self.title(), &self.danger, changed.collect::<Vec<_>>())
     }
 }
 
@@ -158,6 +160,7 @@ pub(crate) fn between(
             diff,
             role,
             is_left_over,
+            is_repeated: false,
             is_encrypted: key.is_secret() && after.is_some_and(|it| it.value["sops"].is_object()),
         })
     };
@@ -340,7 +343,8 @@ mod tests {
             let object = |count: u8| json!({ "data": { "count": count, "host": host } });
             changes("ConfigMap", object(1), object(new)).remove(0)
         };
-        assert!(of("a", 2).is_like(&of("b", 2)));
-        assert!(!of("a", 2).is_like(&of("a", 3)));
+        let [first, elsewhere, other] = [of("a", 2), of("b", 2), of("a", 3)];
+        assert!(first.likeness() == elsewhere.likeness());
+        assert!(first.likeness() != other.likeness());
     }
 }

@@ -11,43 +11,36 @@ use crate::{ObjectChange, Setup};
 /// The groups with a dot that are built into Kubernetes, and whose objects many charts have.
 const BUILT_IN: [&str; 2] = ["networking.k8s.io", "rbac.authorization.k8s.io"];
 
-/// How much a list of a neighbour's objects covers.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Extent {
-    /// One rendering. On another Target, a similar object may have the name or the namespace of the new one.
-    Sample,
-    /// All that the chart can render, with the variables still in the names.
-    All,
-}
-
 /// The new objects of a change, each with the workload that gains it.
 pub(crate) struct Gains<'a>(Vec<(&'a ObjectChange, &'a Setup)>);
 
 impl<'a> Gains<'a> {
     pub fn of(parts: &'a [Part<'_>]) -> Self {
-        let mut gains = Vec::new();
+        let mut gains = BTreeMap::new();
         for part in parts {
             let JobResult::Compared(comparison) = &part.finding else { continue };
             let sides = part.jobs.iter().filter_map(|job| job.new.as_ref());
             let setups: BTreeMap<_, _> = sides.map(|it| (Arc::as_ptr(&it.setup), &*it.setup)).collect();
             for object in comparison.objects.iter().filter(|it| it.is_new_claim()) {
-                gains.extend(setups.values().map(|setup| (object, *setup)));
+                let name = (&object.group, &object.kind, &object.namespace, &object.name);
+                gains.extend(setups.iter().map(|(address, setup)| ((name, *address), (object, *setup))));
             }
         }
-        Self(gains)
+        Self(gains.into_values().collect())
     }
 
     /// Returns whether the workload `other` could lead to an error, a danger or a doubt, if its chart has these `objects`.
-    pub fn concern(&self, other: &Setup, objects: &[Key], extent: Extent) -> bool {
+    /// Their names may still have variables.
+    pub fn concern(&self, other: &Setup, objects: &[Key]) -> bool {
         // Patches and decryption change the objects. A CRD says whether the objects of other workloads have a namespace.
         !other.settings.helm.patches.is_empty()
             || other.settings.decryption.is_some()
             || objects.iter().any(|it| it.kind == "CustomResourceDefinition")
-            || self.0.iter().any(|(new, own)| concerns((new, own), other, objects, extent))
+            || self.0.iter().any(|(new, own)| concerns((new, own), other, objects))
     }
 }
 
-fn concerns((new, own): (&ObjectChange, &Setup), other: &Setup, objects: &[Key], extent: Extent) -> bool {
+fn concerns((new, own): (&ObjectChange, &Setup), other: &Setup, objects: &[Key]) -> bool {
     let is_namespace = new.group.is_empty() && new.kind == "Namespace";
     if own.is_one_owner_with(other) && !is_namespace {
         return false;
@@ -58,13 +51,9 @@ fn concerns((new, own): (&ObjectChange, &Setup), other: &Setup, objects: &[Key],
     let namespace = if new.namespace.is_empty() { &own.namespace } else { &new.namespace };
     let is_near = |it: &Key| {
         let its_namespace = if it.namespace.is_empty() { &other.namespace } else { &it.namespace };
-        let (shares_place, shares_name) =
-            (may_be_global || may_be(its_namespace, namespace), may_be(&it.name, &new.name));
         let is_rival = (&it.group, &it.kind) == (&new.group, &new.kind)
-            && match extent {
-                Extent::Sample => shares_place || shares_name,
-                Extent::All => shares_place && shares_name,
-            };
+            && (may_be_global || may_be(its_namespace, namespace))
+            && may_be(&it.name, &new.name);
         is_rival || is_namespace && may_be(its_namespace, &new.name)
     };
     is_namespace && new.name == other.namespace || objects.iter().any(is_near)
@@ -100,39 +89,36 @@ mod tests {
 
     #[test]
     fn a_neighbour_is_only_ruled_out_if_its_objects_cannot_matter() {
-        // Whether it matters with that object in a sample, and as its only possible one.
-        let [never, if_sampled, always] = [[false, false], [true, false], [true, true]];
         let role = "rbac.authorization.k8s.io/v1 ClusterRole a";
         for (new, neighbour, has, expected) in [
-            ("v1 ConfigMap a", "other", "v1 ConfigMap b", never),
-            ("v1 ConfigMap a", "other", "v1 Secret a own", never),
-            ("v1 ConfigMap a", "other", "v1 ConfigMap a", if_sampled),
-            ("v1 ConfigMap a", "other", "v1 ConfigMap b own", if_sampled),
-            ("v1 ConfigMap a", "other", "v1 ConfigMap a own", always),
-            ("v1 ConfigMap a", "other", "v1 ConfigMap ${NAME} own", always),
-            ("v1 ConfigMap a", "other", "v1 ConfigMap a ${PLACE}", always),
-            ("v1 ConfigMap a other", "other", "v1 Secret b", never),
-            ("v1 ConfigMap a other", "other", "v1 ConfigMap a", always),
-            ("v1 ConfigMap a", "own", "v1 ConfigMap b", never),
-            ("v1 ConfigMap a", "other", "apiextensions.k8s.io/v1 CustomResourceDefinition b", always),
-            ("networking.k8s.io/v1 Ingress a", "other", "networking.k8s.io/v1 Ingress b", never),
-            ("example.com/v1 Pool a", "other", "example.com/v1 Pool b", if_sampled),
-            ("example.com/v1 Pool a", "other", "example.com/v1 Pool a", always),
-            (role, "other", "v1 Secret b", never),
-            (role, "other", "rbac.authorization.k8s.io/v1 ClusterRole b", if_sampled),
-            (role, "other", role, always),
-            ("v1 Namespace a", "other", "v1 Secret b", never),
-            ("v1 Namespace a", "other", "v1 Secret b a", always),
-            ("v1 Namespace a", "other", "v1 Namespace b", if_sampled),
-            ("v1 Namespace a", "other", "v1 Namespace a", always),
-            ("v1 Namespace other", "other", "v1 Secret b", always),
-            ("v1 Namespace own", "own", "v1 Secret b", always),
+            ("v1 ConfigMap a", "other", "v1 ConfigMap b", false),
+            ("v1 ConfigMap a", "other", "v1 Secret a own", false),
+            ("v1 ConfigMap a", "other", "v1 ConfigMap a", false),
+            ("v1 ConfigMap a", "other", "v1 ConfigMap b own", false),
+            ("v1 ConfigMap a", "other", "v1 ConfigMap a own", true),
+            ("v1 ConfigMap a", "other", "v1 ConfigMap ${NAME} own", true),
+            ("v1 ConfigMap a", "other", "v1 ConfigMap a ${PLACE}", true),
+            ("v1 ConfigMap a other", "other", "v1 Secret b", false),
+            ("v1 ConfigMap a other", "other", "v1 ConfigMap a", true),
+            ("v1 ConfigMap a", "own", "v1 ConfigMap b", false),
+            ("v1 ConfigMap a", "other", "apiextensions.k8s.io/v1 CustomResourceDefinition b", true),
+            ("networking.k8s.io/v1 Ingress a", "other", "networking.k8s.io/v1 Ingress b", false),
+            ("example.com/v1 Pool a", "other", "example.com/v1 Pool b", false),
+            ("example.com/v1 Pool a", "other", "example.com/v1 Pool a", true),
+            (role, "other", "v1 Secret b", false),
+            (role, "other", "rbac.authorization.k8s.io/v1 ClusterRole b", false),
+            (role, "other", role, true),
+            ("v1 Namespace a", "other", "v1 Secret b", false),
+            ("v1 Namespace a", "other", "v1 Secret b a", true),
+            ("v1 Namespace a", "other", "v1 Namespace b", false),
+            ("v1 Namespace a", "other", "v1 Namespace a", true),
+            ("v1 Namespace other", "other", "v1 Secret b", true),
+            ("v1 Namespace own", "own", "v1 Secret b", true),
         ] {
             let created = objects::collect(Vec::new(), vec![object(new)], "own");
             let (created, own) = (difference::between(None, Some(&created), true), setup("own"));
             let (gains, objects) = (Gains(vec![(&created[0], &own)]), [Key::of(&object(has))]);
-            let found =
-                [Extent::Sample, Extent::All].map(|it| gains.concern(&setup(neighbour), &objects, it));
+            let found = gains.concern(&setup(neighbour), &objects);
             assert_eq!(found, expected, "{new}, and {has} in {neighbour}");
         }
     }

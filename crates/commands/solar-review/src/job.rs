@@ -7,8 +7,6 @@ use serde::Serialize;
 use serde_json::Value;
 use solar_api::WorkloadSettings;
 
-use crate::Charts;
-
 /// Where a chart comes from.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Address {
@@ -68,20 +66,11 @@ pub struct Side {
 }
 
 impl Side {
-    pub(crate) fn own_values(&self) -> Value {
-        self.own.as_deref().and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default()
-    }
-
     /// Returns the value `variant` that Helm gets, from the last file that sets it.
     pub(crate) fn wanted_variant(&self) -> Value {
         let files = self.setup.values.iter().map(String::as_str).chain(self.own.as_deref());
         let set = files.rev().find_map(|file| solar_input::parse(file).ok()?.pop()?.get("variant").cloned());
         set.unwrap_or_default()
-    }
-
-    /// Returns the variant that the values from its Target pick.
-    pub(crate) fn variant<'a>(&self, charts: &'a Charts) -> Option<&'a str> {
-        charts.get(&self.setup.chart)?.as_ref().ok()?.variant(|| self.own_values()["variant"].clone())
     }
 }
 

@@ -1,8 +1,9 @@
 //! Renders workloads with the user's Helm, and shows how their objects differ.
 //!
 //! The caller describes each workload that changes on a Target as a [`Job`]. [`review`] asks the caller for their charts,
-//! renders a few of them, and groups the Targets by their differences. This crate contacts no registry and no cluster.
+//! renders each distinct input, and groups the Targets by their differences. This crate contacts no registry and no cluster.
 
+mod cases;
 mod chart;
 mod claims;
 mod configuration;
@@ -23,7 +24,6 @@ mod private;
 mod program;
 mod render;
 mod review;
-mod sample;
 mod secrets;
 mod shared;
 mod summary;

@@ -1,20 +1,20 @@
-//! Picks the other workloads that are rendered, because a new object of a change could be theirs already.
+//! Finds the other workloads that are rendered, because a new object of a change could be theirs already.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 
-use crate::gains::{Extent, Gains};
+use crate::gains::Gains;
+use crate::shared::{Rendered, content};
 use crate::summary::Part;
-use crate::{Address, Charts, Job, Resident, Setup, sample};
+use crate::{Address, Charts, Job, Resident, Setup, Side};
 
-/// One workload beside the jobs of a part that has new objects, with one setup and one variant.
+/// One workload beside a job with new objects. It stands for all Targets of the part on which it has the same input.
 pub(crate) struct Neighbour<'a> {
-    /// The position of the part.
+    /// The position of the job's part.
     pub part: usize,
-    /// The workload on some of the part's Targets, each with other values from its Target. Never empty.
-    pub sample: Vec<(&'a Job, &'a Resident)>,
-    /// Whether it has yet other values on the remaining Targets.
-    pub has_more: bool,
+    pub job: &'a Job,
+    pub resident: &'a Resident,
 }
 
 /// Returns the other workloads on the Targets of `part`, and the earlier state of its own, if it has new objects.
@@ -29,38 +29,38 @@ pub(crate) fn addresses<'a>(parts: &[Part<'a>]) -> BTreeSet<&'a Address> {
     parts.iter().flat_map(beside).map(|(_, resident)| &resident.side.setup.chart).collect()
 }
 
-/// Returns the neighbours of all `parts`, each on at most `count` Targets. It leaves out a neighbour if its chart shows that the `gains`
-/// do not concern it.
-pub(crate) fn of<'a>(
-    parts: &[Part<'a>],
-    gains: &Gains<'_>,
-    charts: &Charts,
-    count: usize,
-) -> Vec<Neighbour<'a>> {
-    let (mut neighbours, mut concerned) = (Vec::new(), BTreeMap::new());
+/// Returns the neighbours of all `parts`. It leaves out a neighbour if its chart shows that the `gains` do not concern it.
+pub(crate) fn of<'a>(parts: &[Part<'a>], gains: &Gains<'_>, charts: &Charts) -> Vec<Neighbour<'a>> {
+    let mut concerned = BTreeMap::new();
     let mut is_concerned = |setup: &Arc<Setup>| {
         *concerned.entry(Arc::as_ptr(setup)).or_insert_with(|| {
             let listed = charts.get(&setup.chart).and_then(|it| it.as_ref().ok()?.listed.as_ref());
-            listed.is_none_or(|objects| gains.concern(setup, objects, Extent::All))
+            listed.is_none_or(|objects| gains.concern(setup, objects))
         })
     };
-    for (position, part) in parts.iter().enumerate() {
-        // For each of its own values, the first Target that has them.
-        let mut kinds: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
-        for (job, resident) in beside(part).filter(|(_, it)| is_concerned(&it.side.setup)) {
-            let side = &resident.side;
-            let kind = (&resident.release, resident.stay, Arc::as_ptr(&side.setup), side.variant(charts));
-            kinds.entry(kind).or_default().entry(side.own.as_deref()).or_insert((job, resident));
-        }
-        for alike in kinds.into_values() {
-            let all: Vec<_> = alike.into_values().collect();
-            let values: Vec<_> = all.iter().map(|(_, resident)| resident.side.own_values()).collect();
-            let mut sample: Vec<_> = sample::pick(&values, count).into_iter().map(|at| all[at]).collect();
-            sample.sort_by_key(|(job, _)| &job.target);
-            neighbours.push(Neighbour { part: position, has_more: sample.len() < all.len(), sample });
+    let mut neighbours = Vec::new();
+    for (part, jobs) in parts.iter().enumerate() {
+        let concerned = beside(jobs).filter(|(_, resident)| is_concerned(&resident.side.setup));
+        neighbours.extend(concerned.map(|(job, resident)| Neighbour { part, job, resident }));
+    }
+    neighbours.sort_by_key(|it| (it.part, it.job.target.as_str()));
+    let mut seen = BTreeSet::new();
+    neighbours.retain(|it| seen.insert((it.part, it.resident.stay, content(&it.resident.side))));
+    neighbours
+}
+
+/// Returns the distinct inputs of the `neighbours` that are not `rendered` yet, and at most `limit` for each Release.
+pub(crate) fn unrendered<'a>(
+    neighbours: &[Neighbour<'a>],
+    rendered: &Rendered,
+    limit: Option<NonZeroUsize>,
+) -> Vec<&'a Side> {
+    let (mut seen, mut by_release) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+    for Resident { release, side, .. } in neighbours.iter().map(|it| it.resident) {
+        if !rendered.contains_key(&content(side)) && seen.insert(content(side)) {
+            by_release.entry(release).or_default().push(side);
         }
     }
-    // The addresses of setups differ from run to run.
-    neighbours.sort_by_key(|it| (it.part, &it.sample[0].0.target));
-    neighbours
+    let limit = limit.map_or(usize::MAX, NonZeroUsize::get);
+    by_release.into_values().flat_map(|sides| sides.into_iter().take(limit)).collect()
 }

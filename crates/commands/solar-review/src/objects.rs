@@ -1,6 +1,6 @@
 //! The objects of a workload, in a form that can be compared.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::Value;
@@ -98,6 +98,26 @@ pub(crate) fn keep(object: &mut Value, kinds: &[String]) {
     if has_room && object["kind"].as_str().is_some_and(|kind| HelmSettings::covers(kinds, kind)) {
         object["metadata"]["annotations"]["helm.sh/resource-policy"] = "keep".into();
     }
+}
+
+/// Returns the objects of a second rendering in the order of the `first`, or `None` if it has other kinds.
+///
+/// A chart may print its objects in any order, so they are paired by kind, namespace and name. Objects whose names are random keep
+/// their order within their kind.
+pub(crate) fn in_order_of(first: &[Value], again: Vec<Value>) -> Option<Vec<Value>> {
+    let mut by_name: BTreeMap<_, VecDeque<_>> = BTreeMap::new();
+    for (position, object) in again.into_iter().enumerate() {
+        by_name.entry(Key::of(&object)).or_default().push_back((position, object));
+    }
+    let named: Vec<_> = first.iter().map(|it| by_name.get_mut(&Key::of(it))?.pop_front()).collect();
+    let mut others: Vec<_> = by_name.into_values().flatten().collect();
+    others.sort_by_key(|(position, _)| *position);
+    let mut paired = Vec::new();
+    for (object, namesake) in first.iter().zip(named) {
+        let of_kind = || Some(others.remove(others.iter().position(|(_, it)| it["kind"] == object["kind"])?));
+        paired.push(namesake.or_else(of_kind)?.1);
+    }
+    others.is_empty().then_some(paired)
 }
 
 /// Replaces all that `again` has otherwise with [`RANDOM`]. In a text, only the words that differ are replaced.
@@ -224,6 +244,31 @@ mod tests {
         );
         assert_eq!(first, json!({ "a": 1, "b": ["x", RANDOM], "c": "user=me\n<random>", "d": RANDOM }));
         assert_eq!(random_paths(&first, ""), ["b[1]", "c", "d"]);
+    }
+
+    #[test]
+    fn two_renderings_are_paired_by_kind_namespace_and_name() {
+        let objects = |text: &str| -> Vec<_> {
+            let object = |path: &str| {
+                let parts: Vec<_> = path.split('/').collect();
+                json!({ "kind": parts[0], "metadata": { "name": parts[1], "namespace": parts.get(2) } })
+            };
+            text.split(' ').map(object).collect()
+        };
+        for (first, again, expected) in [
+            ("Job/a Job/b Pod/a", "Pod/a Job/b Job/a", Some("Job/a Job/b Pod/a")),
+            ("Job/a/one Job/a/two", "Job/a/two Job/a/one", Some("Job/a/one Job/a/two")),
+            ("Job/a Job/a Job/b", "Job/b Job/a Job/a", Some("Job/a Job/a Job/b")),
+            ("Job/r1 Job/a Job/r2 Pod/r3", "Job/a Pod/r4 Job/r9 Job/r5", Some("Job/r9 Job/a Job/r5 Pod/r4")),
+            ("Job/a", "Pod/a", None),
+            ("Job/a", "Job/a Job/b", None),
+        ] {
+            assert_eq!(
+                in_order_of(&objects(first), objects(again)),
+                expected.map(objects),
+                "{first}, {again}"
+            );
+        }
     }
 
     #[test]

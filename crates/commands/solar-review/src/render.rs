@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use solar_api::{CrdPolicy, JsonObject};
+use tokio::sync::Semaphore;
 
 use crate::faults::{self, Apis, Fault};
-use crate::gains::{Extent, Gains};
+use crate::gains::Gains;
 use crate::helm::{Helm, Installation, SKIP_SCHEMA};
 use crate::objects::{self, Key, Objects};
 use crate::private::Private;
@@ -40,14 +41,15 @@ pub(crate) struct Rendering {
 
 /// Returns the objects of `side`, whose chart is `chart`. `kinds` are the APIs that the cluster has beyond the usual ones.
 ///
-/// For a neighbour of these `gains`, it returns no objects if one call of Helm shows that none of them matters.
+/// It holds one of the `slots` while it works. For a neighbour of these `gains`, it returns no objects if one call of Helm shows that none of them matters.
 pub(crate) async fn objects(
-    helm: &Helm<'_>,
+    (helm, slots): (&Helm<'_>, &Semaphore),
     kinds: &[String],
     chart: &Chart,
     (side, Occasion { is_upgrade, is_next_revision }, extras): (&Side, Occasion, &Extras<'_>),
     gains: Option<&Gains<'_>>,
 ) -> Result<Rendering, Failure> {
+    let slot = slots.acquire().await;
     let (setup, settings) = (&side.setup, &side.setup.settings);
     let installation = Installation {
         package: chart.with_next_revision.as_ref().filter(|_| is_next_revision).unwrap_or(&chart.package),
@@ -79,14 +81,18 @@ pub(crate) async fn objects(
     };
     let templated = read(&first);
     if let (Some(gains), Ok(objects)) = (gains.filter(|_| !chart.may_have_crds), &templated)
-        && !gains.concern(setup, &objects.iter().map(Key::of).collect::<Vec<_>>(), Extent::Sample)
+        && !gains.concern(setup, &objects.iter().map(Key::of).collect::<Vec<_>>())
     {
         return Ok(Rendering { objects: Objects::new(), faults: Vec::new() });
     }
-    if chart.reads_clock {
+    let _slot = if chart.reads_clock {
+        drop(slot);
         // Times have whole seconds, so they only differ after one.
         tokio::time::sleep(Duration::from_secs(1)).await;
-    }
+        slots.acquire().await
+    } else {
+        slot
+    };
     let second = if chart.listed.is_some() {
         first.clone()
     } else {
@@ -106,10 +112,9 @@ pub(crate) async fn objects(
         if on_cluster == first { templated.clone() } else { objects::flatten(parse(&on_cluster)?) };
     let mut definitions = if first == second { templated.clone() } else { read(&second)? };
     let mut again = definitions.split_off(definitions.len().saturating_sub(templated.len()));
-    if !templated.iter().map(|it| &it["kind"]).eq(again.iter().map(|it| &it["kind"])) {
-        return Err(Failure::Broken("its chart gives other kinds of objects each time".to_owned()));
-    }
     templated.iter_mut().chain(&mut again).for_each(objects::decode_secret);
+    let again = objects::in_order_of(&templated, again)
+        .ok_or_else(|| Failure::Broken("its chart gives other kinds of objects each time".to_owned()))?;
     templated.iter_mut().zip(&again).for_each(|(object, again)| objects::mask_random(object, again));
     if settings.helm.crds == Some(CrdPolicy::Skip) {
         definitions.clear();

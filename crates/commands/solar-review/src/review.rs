@@ -1,14 +1,14 @@
-//! Decides which Targets are rendered, and compares their objects.
+//! Renders the workloads of all jobs, several at a time, and compares their objects.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::num::NonZeroUsize;
 
 use futures::{StreamExt as _, TryStreamExt as _, future, stream};
-use serde_json::json;
 use solar_api::{CrdPolicy, ValuesReference};
 use tokio::sync::Semaphore;
 
+use crate::cases::{Case, Cases, Input};
 use crate::claims::Claims;
 use crate::configuration::{self, Remedy};
 use crate::faults::{self, Circumstances};
@@ -18,10 +18,9 @@ use crate::objects::{Key, Objects, Role, random_paths};
 use crate::program::Failure;
 use crate::render::{Extras, Occasion, Rendering};
 use crate::shared::{self, Rendered};
-use crate::summary::{self, Comparison, JobResult, Part};
+use crate::summary::{Comparison, JobResult, Joined, Part};
 use crate::{
-    Address, Chart, Charts, Job, NoChart, Review, Setup, Side, difference, job, neighbours, render, sample,
-    secrets, upgrade,
+    Address, Chart, Charts, Job, NoChart, Review, Side, difference, job, neighbours, render, secrets, upgrade,
 };
 
 /// How to render.
@@ -30,67 +29,14 @@ pub struct Options<'a> {
     pub helm: Helm<'a>,
     /// The APIs that the clusters have beyond the usual ones.
     pub api_versions: &'a [String],
-    /// The most Targets to render per group, if each has its own values.
-    pub sample: usize,
+    /// The most Targets with different inputs to render for each workload. The others are a doubt.
+    pub sample: Option<NonZeroUsize>,
     /// Called with the number of renderings so far and their total.
     pub progress: &'a dyn Fn(usize, usize),
 }
 
-/// The jobs of one workload with the same setups and variants.
-struct Class<'a> {
-    /// The jobs by their own values. The first job of each stands for the others.
-    rendered: Vec<Vec<&'a Job>>,
-    /// The jobs with yet other values.
-    others: Vec<&'a Job>,
-}
-
-/// What Helm gets.
-type Input<'a> = (*const Setup, Option<&'a str>, Occasion);
-
-/// Returns the inputs for the old and the new side of `job`.
-fn inputs_of<'a>(job: &'a Job, charts: &Charts) -> [Option<(Input<'a>, &'a Side)>; 2] {
-    let sides = [job.old.as_ref(), job.new.as_ref()];
-    // Many charts refuse an upgrade if they cannot look up their passwords.
-    let can_upgrade =
-        |side: &Side| matches!(charts.get(&side.setup.chart), Some(Ok(chart)) if !chart.has_lookup);
-    let is_upgrade = sides.iter().all(|side| side.is_some_and(can_upgrade));
-    [(sides[0], false), (sides[1], job.old.is_some())].map(|(side, is_next_revision)| {
-        let occasion = Occasion { is_upgrade, is_next_revision };
-        side.map(|side| ((Arc::as_ptr(&side.setup), side.own.as_deref(), occasion), side))
-    })
-}
-
-/// Sorts the `jobs` of one workload. The first stage is always rendered by itself, because it has to prove the change.
-fn classes<'a>(jobs: &[&'a Job], charts: &Charts, sample: usize) -> Vec<Class<'a>> {
-    let setup = |side: Option<&Side>| side.map(|side| (Arc::as_ptr(&side.setup), side.variant(charts)));
-    let mut by_setup: BTreeMap<_, BTreeMap<_, Vec<&Job>>> = BTreeMap::new();
-    for job in jobs {
-        let (sides, is_first) = ([&job.old, &job.new], job.stage.as_ref().is_some_and(|it| it.is_first));
-        let class = by_setup.entry((is_first, sides.map(|it| setup(it.as_ref())))).or_default();
-        class.entry(sides.map(|it| it.as_ref().and_then(|it| it.own.as_deref()))).or_default().push(job);
-    }
-    let class = |alike: BTreeMap<_, Vec<&'a Job>>| {
-        let values = |jobs: &Vec<&Job>| {
-            let [old, new] = [&jobs[0].old, &jobs[0].new].map(|side| side.as_ref().map(Side::own_values));
-            json!({ "old": old, "new": new })
-        };
-        let picked = sample::pick(&alike.values().map(values).collect::<Vec<_>>(), sample);
-        let mut class = Class { rendered: Vec::new(), others: Vec::new() };
-        for (position, jobs) in alike.into_values().enumerate() {
-            if picked.contains(&position) { class.rendered.push(jobs) } else { class.others.extend(jobs) }
-        }
-        class
-    };
-    let mut classes: Vec<_> = by_setup.into_values().map(class).collect();
-    // The addresses of setups differ from run to run.
-    classes.sort_by_key(|it| (it.rendered[0][0].stage.as_ref(), it.rendered[0][0].target.as_str()));
-    classes
-}
-
-fn inputs<'a>(classes: &[Class<'a>], charts: &Charts) -> BTreeMap<Input<'a>, &'a Side> {
-    let jobs = classes.iter().flat_map(|it| &it.rendered).map(|alike| alike[0]);
-    jobs.flat_map(|job| inputs_of(job, charts)).flatten().collect()
-}
+/// How many cases are under way for each call of Helm. A chart that reads the clock waits between its calls.
+const CASES_PER_SLOT: usize = 8;
 
 /// Why one side of a job has no objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -102,6 +48,9 @@ enum Gap {
     /// It depends on what only the cluster knows.
     Unknown(String),
 }
+
+/// What has come of one input.
+type Outcome = Result<Rendering, Gap>;
 
 /// How Helm says that a value may be missing: in a template, and in a schema.
 const LACKS_VALUE: [&str; 8] = [
@@ -166,27 +115,26 @@ impl Reviewer<'_> {
     }
 
     /// Renders `side`, and notes its claims. Only fails if a program is missing.
-    async fn render(&self, side: &Side, occasion: Occasion) -> Result<Result<Rendering, Gap>, String> {
+    async fn render(&self, side: &Side, occasion: Occasion) -> Result<Outcome, String> {
         let rendered = self.objects(side, occasion).await?;
         let claims = match &rendered {
             Ok(it) => Ok(Claims::of(&it.objects, &side.setup.namespace)),
             Err(Gap::Faulty(why) | Gap::Broken(why) | Gap::Unknown(why)) => Err(why.clone()),
         };
         self.claims.borrow_mut().insert(shared::content(side), claims);
+        self.done.set(self.done.get() + 1);
+        (self.options.progress)(self.done.get(), self.all);
         Ok(rendered)
     }
 
-    async fn objects(&self, side: &Side, occasion: Occasion) -> Result<Result<Rendering, Gap>, String> {
-        let _slot = self.slots.acquire().await;
-        self.done.set(self.done.get() + 1);
-        (self.options.progress)(self.done.get().min(self.all), self.all);
+    async fn objects(&self, side: &Side, occasion: Occasion) -> Result<Outcome, String> {
         let chart = match self.chart(side) {
             Ok(chart) => chart,
             Err(gap) => return Ok(Err(gap)),
         };
         Ok(
             match render::objects(
-                &self.options.helm,
+                (&self.options.helm, &self.slots),
                 self.options.api_versions,
                 chart,
                 (side, occasion, &Extras::default()),
@@ -211,39 +159,23 @@ impl Reviewer<'_> {
         )
     }
 
-    async fn workload<'j>(&self, classes: &[Class<'j>]) -> Result<Vec<Part<'j>>, String> {
-        let inputs = inputs(classes, self.charts);
-        let rendered =
-            future::try_join_all(inputs.iter().map(|((.., occasion), side)| self.render(side, *occasion)))
-                .await?;
-        let rendered: BTreeMap<_, _> = inputs.into_keys().zip(rendered).collect();
-        let mut parts = Vec::new();
-        for Class { rendered: picked, others } in classes {
-            let compare = |alike: &Vec<&'j Job>| {
-                let [old, new] = inputs_of(alike[0], self.charts).map(|it| Some(&rendered[&it?.0]));
-                Part { jobs: alike.clone(), rendered: alike.len(), finding: self.compare(alike[0], old, new) }
-            };
-            let known: Vec<_> = picked.iter().map(compare).collect();
-            let finding = if known.iter().all(|it| it.finding.is_like(&known[0].finding)) {
-                known[0].finding.clone()
-            } else {
-                JobResult::Unknown(format!(
-                    "they have values of their own, and the {} that were rendered differ from each other: raise --sample",
-                    known.len()
-                ))
-            };
-            parts.extend(known);
-            parts.extend((!others.is_empty()).then(|| Part { jobs: others.clone(), rendered: 0, finding }));
-        }
-        Ok(summary::join(parts))
+    async fn outcome<'i>(
+        &self,
+        input: Option<&'i Input<'_, Outcome>>,
+    ) -> Result<Option<&'i Outcome>, String> {
+        let Some(Input { side, occasion, result }) = input else { return Ok(None) };
+        result.get_or_try_init(|| self.render(side, *occasion)).await.map(Some)
     }
 
-    fn compare(
+    async fn part<'j>(
         &self,
-        job: &Job,
-        old: Option<&Result<Rendering, Gap>>,
-        new: Option<&Result<Rendering, Gap>>,
-    ) -> JobResult {
+        Case { jobs, inputs: [old, new] }: Case<'j, Outcome>,
+    ) -> Result<Part<'j>, String> {
+        let (old, new) = future::try_join(self.outcome(old.as_deref()), self.outcome(new.as_deref())).await?;
+        Ok(Part { finding: self.compare(jobs[0], old, new), jobs })
+    }
+
+    fn compare(&self, job: &Job, old: Option<&Outcome>, new: Option<&Outcome>) -> JobResult {
         let (old, new) = match (old.map(Result::as_ref).transpose(), new.map(Result::as_ref).transpose()) {
             (Ok(old), Ok(new)) => (old, new),
             (_, Err(gap)) => return finding(gap, true),
@@ -315,29 +247,38 @@ pub async fn review(
         // Uninstalls come first.
         workloads.entry((job.new.is_some(), &job.release, &job.workload)).or_default().push(job);
     }
-    let workloads: Vec<_> = workloads.values().map(|jobs| classes(jobs, &charts, options.sample)).collect();
+    let (mut cases, mut left_out, mut all) = (Vec::new(), Vec::new(), 0);
+    for jobs in workloads.into_values() {
+        let sorted = Cases::of(jobs, &charts, options.sample);
+        all += sorted.inputs;
+        cases.extend(sorted.rendered);
+        left_out.push(sorted.left_out);
+    }
     let width = std::thread::available_parallelism().map_or(2, |cores| (cores.get() + 1).min(16));
-    let all = workloads.iter().map(|it| inputs(it, &charts).len()).sum();
+    let window = width * CASES_PER_SLOT;
     let (slots, done, claims) = (Semaphore::new(width), Cell::new(0), RefCell::default());
     let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims, gains: None };
-    let mut parts =
-        stream::iter(&workloads).map(|it| reviewer.workload(it)).buffered(width).try_concat().await?;
+    let mut joined = Joined::default();
+    let add = |part| {
+        joined.add(part);
+        future::ok(())
+    };
+    stream::iter(cases).map(|it| reviewer.part(it)).buffered(window).try_for_each(add).await?;
+    let mut parts = joined.into_parts();
+    left_out.retain(|jobs| !jobs.is_empty());
+    parts.extend(left_out.into_iter().map(|jobs| Part { jobs, finding: JobResult::LeftOut }));
 
     let Reviewer { slots, done, claims, .. } = reviewer;
     let mut lacking = neighbours::addresses(&parts);
     lacking.retain(|it| !charts.contains_key(it));
     charts.extend(fetch(lacking).await);
     let gains = Gains::of(&parts);
-    let neighbours = neighbours::of(&parts, &gains, &charts, options.sample);
-    let sides = neighbours.iter().flat_map(|it| &it.sample).map(|(_, resident)| &resident.side);
-    let mut unknown: BTreeMap<_, _> = sides.map(|it| (shared::content(it), it)).collect();
-    unknown.retain(|content, _| !claims.borrow().contains_key(content));
+    let neighbours = neighbours::of(&parts, &gains, &charts);
+    let unknown = neighbours::unrendered(&neighbours, &claims.borrow(), options.sample);
     let all = all + unknown.len();
     let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims, gains: Some(&gains) };
-    future::try_join_all(
-        unknown.values().map(async |side| reviewer.render(side, Occasion::default()).await.map(drop)),
-    )
-    .await?;
+    let renderings = stream::iter(unknown).map(|side| reviewer.render(side, Occasion::default()));
+    renderings.buffer_unordered(window).try_for_each(|_| future::ok(())).await?;
     let mut rendered = reviewer.claims.into_inner();
     Claims::share_kinds(rendered.values_mut().flatten().collect());
     let shared = shared::compare(&mut parts, &neighbours, &rendered);
@@ -346,6 +287,8 @@ pub async fn review(
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

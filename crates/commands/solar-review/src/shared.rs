@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::claims::{self, Claims};
 use crate::neighbours::Neighbour;
 use crate::objects::Role;
-use crate::summary::{JobResult, Part};
+use crate::summary::{JobResult, LEFT_OUT, Part};
 use crate::text::named;
 use crate::{Job, ObjectChange, Resident, Setup, Side, Stay};
 
@@ -66,7 +66,7 @@ struct Pair<'a> {
 }
 
 impl<'a> Pair<'a> {
-    fn of((job, other): (&'a Job, &'a Resident)) -> Option<Self> {
+    fn of(&Neighbour { job, resident: other, .. }: &Neighbour<'a>) -> Option<Self> {
         Some(Self { job, own: &job.new.as_ref()?.setup, other })
     }
 
@@ -193,33 +193,25 @@ impl Shared {
     }
 
     fn compare(&mut self, objects: &mut [&mut ObjectChange], neighbour: &Neighbour<'_>, rendered: &Rendered) {
-        let mut known = Vec::new();
-        for pair in neighbour.sample.iter().copied().filter_map(Pair::of) {
-            let claims = &rendered[&content(&pair.other.side)];
-            self.find_inhabited(&pair, objects, claims.as_ref().ok());
-            self.find_made_by_flux(&pair, objects);
-            match claims {
-                _ if pair.is_one_owner() => {}
-                Ok(claims) => {
-                    self.find_owned(&pair, objects, claims);
-                    known.push((pair, claims));
-                }
-                // Otherwise one chart that needs `valuesFrom` would put a doubt on every new object of its Targets.
-                Err(why) => {
-                    let namespaces = (&*pair.own.namespace, &*pair.other.side.setup.namespace);
-                    if let Some(object) = objects.iter().find(|it| claims::is_within_reach(it, namespaces)) {
-                        self.doubt(&pair, object, why);
-                    }
+        let Some(pair) = Pair::of(neighbour) else { return };
+        let claims = rendered.get(&content(&pair.other.side));
+        self.find_inhabited(&pair, objects, claims.and_then(|it| it.as_ref().ok()));
+        self.find_made_by_flux(&pair, objects);
+        match claims {
+            _ if pair.is_one_owner() => {}
+            Some(Ok(claims)) => self.find_owned(&pair, objects, claims),
+            // Otherwise one chart that needs `valuesFrom` would put a doubt on every new object of its Targets.
+            Some(Err(why)) => {
+                let namespaces = (&*pair.own.namespace, &*pair.other.side.setup.namespace);
+                if let Some(object) = objects.iter().find(|it| claims::is_within_reach(it, namespaces)) {
+                    self.doubt(&pair, object, why);
                 }
             }
-        }
-        let Some((pair, first)) = known.first().filter(|_| neighbour.has_more) else { return };
-        let varies = |object: &ObjectChange| {
-            let rivals = |claims: &Claims| claims.rivals_of(object, &pair.own.namespace);
-            known.iter().any(|(_, claims)| rivals(claims) != rivals(first))
-        };
-        if let Some(object) = objects.iter().find(|it| varies(it)) {
-            self.doubt(pair, object, "its objects of that kind differ from Target to Target: raise --sample");
+            None => {
+                if let Some(object) = objects.first() {
+                    self.doubt(&pair, object, LEFT_OUT);
+                }
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Groups the Targets by what happens to their objects.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
 
 use serde::Serialize;
 use solar_core::reporting::wording::counted;
@@ -8,6 +9,9 @@ use solar_explain::escape;
 
 use crate::shared::Shared;
 use crate::{Effect, Faults, Job, ObjectChange, Stage};
+
+/// Why a workload beyond the limit is not rendered.
+pub(crate) const LEFT_OUT: &str = "--sample leaves it out: raise that limit, or remove it";
 
 /// How the objects of a workload differ.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +35,8 @@ pub(crate) enum JobResult {
     Error(String),
     /// Its objects are not known.
     Unknown(String),
+    /// It lies beyond the limit of `--sample`.
+    LeftOut,
 }
 
 impl JobResult {
@@ -38,28 +44,66 @@ impl JobResult {
         matches!(self, Self::Compared(it) if it.objects.iter().any(ObjectChange::is_new_claim))
     }
 
-    pub fn is_like(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Compared(one), Self::Compared(other)) => {
-                one.charts == other.charts
-                    && one.faults.errors == other.faults.errors
-                    && one.objects.len() == other.objects.len()
-                    && one.objects.iter().zip(&other.objects).all(|(one, other)| one.is_like(other))
-            }
-            (Self::Error(one), Self::Error(other)) | (Self::Unknown(one), Self::Unknown(other)) => {
-                one == other
-            }
-            _ => false,
-        }
+    /// Returns what must be equal for two jobs to be shown together.
+    fn likeness(&self) -> impl Eq + Hash {
+        let (comparison, why) = match self {
+            Self::Compared(it) => (Some(it), None),
+            Self::Error(why) | Self::Unknown(why) => (None, Some(why)),
+            Self::LeftOut => (None, None),
+        };
+        let comparison = comparison.map(|it| {
+            (&it.charts, &it.faults.errors, it.objects.iter().map(ObjectChange::likeness).collect::<Vec<_>>())
+        });
+        (std::mem::discriminant(self), why, comparison)
     }
 }
 
 /// Jobs of one workload with one finding.
 pub(crate) struct Part<'a> {
+    /// Never empty.
     pub jobs: Vec<&'a Job>,
-    /// For how many of them Helm has got their very input.
-    pub rendered: usize,
     pub finding: JobResult,
+}
+
+impl Part<'_> {
+    fn likeness(&self) -> impl Eq + Hash {
+        let Job { release, workload, .. } = self.jobs[0];
+        (release, workload, self.finding.likeness())
+    }
+}
+
+/// Parts of which no two are alike, in the order of their arrival.
+#[derive(Default)]
+pub(crate) struct Joined<'a> {
+    parts: Vec<Part<'a>>,
+    /// Their positions by the hash of their likeness, because each Target may have a part of its own.
+    positions: BTreeMap<u64, Vec<usize>>,
+}
+
+impl<'a> Joined<'a> {
+    pub fn add(&mut self, part: Part<'a>) {
+        let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(part.likeness());
+        let similar = self.positions.entry(hash).or_default();
+        let Some(position) = similar.iter().copied().find(|at| self.parts[*at].likeness() == part.likeness())
+        else {
+            similar.push(self.parts.len());
+            return self.parts.push(part);
+        };
+        let alike = &mut self.parts[position];
+        alike.jobs.extend(part.jobs);
+        if let (JobResult::Compared(own), JobResult::Compared(other)) = (&mut alike.finding, part.finding) {
+            own.faults.warnings.extend(other.faults.warnings);
+            own.faults.doubts.extend(other.faults.doubts);
+            own.untried.extend(other.untried);
+            own.random.extend(other.random);
+            own.unseen.extend(other.unseen);
+            own.has_secret |= other.has_secret;
+        }
+    }
+
+    pub fn into_parts(self) -> Vec<Part<'a>> {
+        self.parts
+    }
 }
 
 /// How many Targets of a group get the change in one stage.
@@ -80,7 +124,7 @@ pub struct Group {
     pub workload: String,
     /// The Targets.
     pub targets: Vec<String>,
-    /// For how many of them the objects were rendered. The others are assumed to be like these.
+    /// For how many of them the objects were rendered: for all, or for none if `--sample` leaves them out.
     pub rendered: usize,
     pub(crate) stages: Vec<InStage>,
     /// The name and version of its chart before.
@@ -113,7 +157,7 @@ pub struct Group {
 }
 
 impl Group {
-    fn of(Part { jobs, rendered, finding }: Part<'_>) -> Self {
+    fn of(Part { jobs, finding }: Part<'_>) -> Self {
         let mut stages: BTreeMap<&Stage, usize> = BTreeMap::new();
         for stage in jobs.iter().filter_map(|it| it.stage.as_ref()) {
             *stages.entry(stage).or_default() += 1;
@@ -123,7 +167,7 @@ impl Group {
             release: jobs[0].release.clone(),
             workload: jobs[0].workload.clone(),
             targets: targets.into_iter().collect(),
-            rendered,
+            rendered: jobs.len(),
             stages: stages
                 .into_iter()
                 .map(|(stage, targets)| InStage { stage: stage.clone(), targets })
@@ -133,6 +177,7 @@ impl Group {
         match finding {
             JobResult::Error(why) => Self { error: Some(why), ..group },
             JobResult::Unknown(why) => Self { doubt: Some(why), ..group },
+            JobResult::LeftOut => Self { doubt: Some(LEFT_OUT.to_owned()), rendered: 0, ..group },
             JobResult::Compared(Comparison {
                 charts: [chart_before, chart_after],
                 objects,
@@ -161,8 +206,13 @@ impl Group {
         subject(&self.release, &self.targets[0], self.targets.len())
     }
 
+    /// Returns whether its objects were asked for, and are not known.
+    fn has_failed(&self) -> bool {
+        self.objects.is_none() && self.rendered > 0
+    }
+
     fn may_change(&self) -> bool {
-        self.objects.as_ref().is_none_or(|objects| !objects.is_empty())
+        self.has_failed() || self.objects.as_ref().is_some_and(|objects| !objects.is_empty())
     }
 }
 
@@ -181,31 +231,22 @@ pub struct Review {
     shared: Shared,
 }
 
-/// Joins the `parts` of one workload that are alike.
-pub(crate) fn join(parts: Vec<Part<'_>>) -> Vec<Part<'_>> {
-    let mut joined: Vec<Part<'_>> = Vec::new();
-    for part in parts {
-        let Some(alike) = joined.iter_mut().find(|it| it.finding.is_like(&part.finding)) else {
-            joined.push(part);
-            continue;
-        };
-        alike.jobs.extend(part.jobs);
-        alike.rendered += part.rendered;
-        if let (JobResult::Compared(own), JobResult::Compared(other)) = (&mut alike.finding, part.finding) {
-            own.faults.warnings.extend(other.faults.warnings);
-            own.faults.doubts.extend(other.faults.doubts);
-            own.untried.extend(other.untried);
-            own.random.extend(other.random);
-            own.unseen.extend(other.unseen);
-            own.has_secret |= other.has_secret;
+/// Marks each object that an earlier one of the `groups` creates with the same content.
+fn mark_repeated(groups: &mut [Group]) {
+    let mut shown = BTreeSet::new();
+    for Group { release, objects, .. } in groups {
+        let created = objects.iter_mut().flatten().filter(|it| it.action == Effect::Create);
+        for ObjectChange { diff, is_repeated, .. } in created {
+            *is_repeated = !shown.insert((&*release, &*diff));
         }
     }
-    joined
 }
 
 impl Review {
     pub(crate) fn of(parts: Vec<Part<'_>>, shared: Shared) -> Self {
-        Self { groups: parts.into_iter().map(Group::of).collect(), shared }
+        let mut groups: Vec<_> = parts.into_iter().map(Group::of).collect();
+        mark_repeated(&mut groups);
+        Self { groups, shared }
     }
 
     /// Returns whether the values of `release` may end up in a Secret.
@@ -256,13 +297,13 @@ impl Review {
 
     /// Returns whether a change is dangerous, or whether objects are not known, so that it may be.
     pub fn may_be_dangerous(&self) -> bool {
-        !self.dangers().is_empty() || self.groups.iter().any(|it| it.objects.is_none())
+        !self.dangers().is_empty() || self.groups.iter().any(Group::has_failed)
     }
 
     /// Returns whether a first stage proves nothing, or whether its objects are not known, so that it may prove nothing.
     pub fn may_have_idle_canary(&self) -> bool {
         let is_first = |group: &Group| group.stages.first().is_some_and(|it| it.stage.is_first);
-        !self.idle_canaries().is_empty() || self.groups.iter().any(|it| it.objects.is_none() && is_first(it))
+        !self.idle_canaries().is_empty() || self.groups.iter().any(|it| it.has_failed() && is_first(it))
     }
 
     /// Returns a sentence for each other group whose objects are not known, for each probable fault, and for each new object that
@@ -280,13 +321,13 @@ impl Review {
 
     /// Returns a sentence for each dangerous change.
     pub fn dangers(&self) -> Vec<String> {
-        let objects =
-            self.groups.iter().flat_map(|group| group.objects.iter().flatten().map(move |it| (group, it)));
-        let sentence = |(group, object): (&Group, &ObjectChange)| {
-            let (what, verb) = (object.title(), crate::text::verb(object.action));
-            Some(format!("{}: {what} is {verb}: {}", group.subject(), object.danger.as_ref()?))
-        };
-        objects.filter_map(sentence).collect()
+        self.once_for_each_release(|group| {
+            let sentence = |object: &ObjectChange| {
+                let (what, verb) = (object.title(), crate::text::verb(object.action));
+                Some(format!("{what} is {verb}: {}", object.danger.as_ref()?))
+            };
+            group.objects.iter().flatten().filter_map(sentence).collect()
+        })
     }
 
     /// Returns a sentence for each Release whose objects change in later stages, but not in the first one, and for

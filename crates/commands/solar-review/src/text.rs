@@ -97,12 +97,6 @@ pub fn details(group: &Group) -> Vec<Line> {
         (_, Some(chart)) | (Some(chart), None) => format!("chart {chart}"),
         (None, None) => String::new(),
     });
-    if group.objects.is_some() && group.rendered < group.targets.len() {
-        notes.push(format!(
-            "rendered for {} of these Targets. The others have values of their own, and may differ (--sample)",
-            grouped(group.rendered)
-        ));
-    }
     notes.extend(group.unseen.iter().map(|what| format!("not seen: {what}")));
     let notes = notes.iter().filter(|it| !it.is_empty());
     let mut lines: Vec<_> = notes.map(|it| line(Tone::Dim, &format!("  {it}"))).collect();
@@ -157,9 +151,10 @@ fn of_object(object: &ObjectChange) -> Vec<Line> {
         .replaces
         .as_ref()
         .map_or_else(|| format!("is {}", verb(object.action)), |name| format!("replaces {name}"));
-    let mut lines = vec![line(Tone::Changed, &format!("=== {}{hook} {what}", object.title()))];
+    let end = if object.is_repeated { ", as above" } else { "" };
+    let mut lines = vec![line(Tone::Changed, &format!("=== {}{hook} {what}{end}", object.title()))];
     lines.extend(object.danger.iter().map(|why| line(Tone::Bad, &format!("!!! DANGER: {why}"))));
-    for hunk in &object.diff {
+    for hunk in object.diff.iter().filter(|_| !object.is_repeated) {
         if object.action == Effect::Change {
             lines.push(line(Tone::Dim, format!("@@ {}", hunk.within).trim_end()));
         }

@@ -67,9 +67,9 @@ pub struct RenderArgs {
     /// Fetch the charts, render them with Helm, and show the objects that change
     #[arg(long)]
     pub render: bool,
-    /// With --render, how many Targets to render as a sample when a Release has different values on each Target
-    #[arg(long, default_value = "5", value_name = "COUNT")]
-    pub sample: NonZeroUsize,
+    /// With --render, render at most this many Targets with different values for each Release. The others are a doubt
+    #[arg(long, value_name = "COUNT")]
+    pub sample: Option<NonZeroUsize>,
     /// The version of Kubernetes to render for, such as 1.33.2; a recent one by default
     #[arg(long, value_name = "VERSION")]
     pub kube_version: Option<String>,

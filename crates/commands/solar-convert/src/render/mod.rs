@@ -3,7 +3,6 @@
 //! [`Verdict`]: crate::application::Verdict
 
 mod former;
-mod meter;
 mod substitution;
 mod tools;
 mod verdict;

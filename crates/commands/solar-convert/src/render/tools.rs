@@ -7,13 +7,13 @@ use solar_build::Unbuilt;
 use solar_build::drafts::{self, Drafts, Results};
 use solar_build::{Access, Object, check};
 use solar_plan::Rendering;
+use solar_plan::render::Meter;
 use solar_plan::render::moving_in;
 use solar_review::moving_in::{Finding, Outcome, Replacement};
 use solar_terminal::interruption::interruptible;
 use tokio_util::sync::CancellationToken;
 
 use super::former::Old;
-use super::meter::Meter;
 use crate::LABEL;
 use crate::names::digest;
 

@@ -1,11 +1,11 @@
 //! `--render`: fetches the charts of the workloads that change, and has their objects compared.
 
 mod charts;
+mod meter;
 pub mod moving_in;
 mod residents;
 mod revisions;
 
-use std::cell::OnceCell;
 use std::collections::BTreeMap;
 
 use solar_core::naming::object::ObjectName;
@@ -15,10 +15,10 @@ use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
 use solar_review::{Job, Options, Review, Side, Stage};
 use solar_terminal::interruption::interruptible;
-use solar_terminal::progress::Progress;
 use solar_terminal::{Color, Terminal};
 
 pub(super) use self::charts::{Access, Built};
+pub use self::meter::Meter;
 use self::residents::Residents;
 pub use self::revisions::of_revisions;
 use super::Rendering;
@@ -87,7 +87,7 @@ fn sides_of(release: &ObjectName, outcome: &Installations) -> Vec<Side> {
 pub(super) fn review(rendering: &Rendering<'_>, jobs: &[Job], access: &Access<'_>) -> Result<Review, String> {
     let reviewed = interruptible(|cancel| {
         let registries = (rendering.open_registries)().map_err(|why| vec![why])?;
-        let line = OnceCell::new();
+        let meter = Meter::new("Rendering");
         let options = Options {
             helm: Helm {
                 kube_version: rendering.kube_version,
@@ -95,8 +95,8 @@ pub(super) fn review(rendering: &Rendering<'_>, jobs: &[Job], access: &Access<'_
                 timeout_flag: "--timeout",
             },
             api_versions: rendering.api_versions,
-            sample: rendering.sample.get(),
-            progress: &|done, all| line.get_or_init(|| Progress::counting("Rendering", all)).count(done),
+            sample: rendering.sample,
+            progress: &|done, all| meter.count(done, all),
         };
         let reviewed = solar_review::review(
             jobs,
@@ -104,7 +104,6 @@ pub(super) fn review(rendering: &Rendering<'_>, jobs: &[Job], access: &Access<'_
             &options,
         );
         let reviewed = registries.runtime.block_on(cancel.run_until_cancelled(reviewed));
-        line.get().iter().for_each(|line| line.finish());
         reviewed.unwrap_or_else(|| Err("interrupted".to_owned())).map_err(|why| vec![why])
     });
     reviewed.map_err(|errors| errors.concat())

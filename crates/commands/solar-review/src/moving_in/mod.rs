@@ -13,6 +13,7 @@ use futures::{StreamExt as _, stream};
 use serde_json::Value;
 use solar_api::HelmPatch;
 use solar_render::folder::remove_checksums;
+use tokio::sync::Semaphore;
 
 use self::comparison::Comparable;
 use crate::configuration::Remedy;
@@ -131,9 +132,10 @@ pub async fn compare(
 ) -> Vec<Outcome> {
     let (width, done) =
         (std::thread::available_parallelism().map_or(2, |it| (it.get() * 2).min(16)), Cell::new(0));
+    let slots = &Semaphore::new(width);
     let one = async |(at, replacement): (usize, &Replacement)| {
         let outcome = match charts.get(&replacement.new.setup.chart) {
-            Some(Ok(chart)) => Sides { replacement, chart, helm }.outcome().await,
+            Some(Ok(chart)) => Sides { replacement, chart, helm, slots }.outcome().await,
             Some(Err(NoChart::Missing(why) | NoChart::Unreadable(why) | NoChart::Unknown(why))) => {
                 Finding::NotCompared(why.clone()).into()
             }
@@ -160,6 +162,7 @@ struct Sides<'a> {
     replacement: &'a Replacement,
     chart: &'a Chart,
     helm: &'a Helm<'a>,
+    slots: &'a Semaphore,
 }
 
 impl Sides<'_> {
@@ -275,6 +278,13 @@ impl Sides<'_> {
         // Many charts refuse an upgrade if they cannot look up their passwords.
         let occasion =
             Occasion { is_upgrade: self.is_upgraded() && !chart.has_lookup, is_next_revision: false };
-        render::objects(self.helm, &self.replacement.apis, &copy, (side, occasion, extras), None).await
+        render::objects(
+            (self.helm, self.slots),
+            &self.replacement.apis,
+            &copy,
+            (side, occasion, extras),
+            None,
+        )
+        .await
     }
 }
