@@ -8,6 +8,7 @@ pub mod effect;
 pub mod fields;
 pub mod git;
 mod orders;
+pub mod prune;
 pub mod record;
 pub mod stamp;
 pub mod wait;

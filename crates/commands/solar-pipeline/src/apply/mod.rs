@@ -35,6 +35,7 @@ pub use self::forecast::{Forecast, forecast};
 use self::guard::GuardDecision;
 use self::ledger::{Ledger, locked};
 use self::manifest::Manifest;
+pub use self::moves::{Move, cut_off};
 pub use self::origin::Origin;
 use self::survey::Survey;
 use self::work::Work;

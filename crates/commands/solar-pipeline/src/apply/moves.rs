@@ -7,6 +7,7 @@ use serde_json::Value;
 use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::reporting::wording::counted;
+use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
 use solar_core::target_report::address;
 use solar_core::targets::CachedTarget;
@@ -18,6 +19,30 @@ use crate::effect::Edit;
 /// The fields that decide the address of a Target's charts.
 const FIELDS: [(&str, &str); 3] =
     [("Registry", "hostname"), ("Registry", "layout"), ("Target", "renderRegistryRef")];
+
+/// A Target whose charts get an address.
+pub struct Move<'a> {
+    /// The Target before the change.
+    pub target: &'a CachedTarget,
+    /// The new address.
+    pub to: String,
+    /// Another address from which its cluster is assumed to pull, if it has neither a status nor a report.
+    pub assumed_from: Option<String>,
+}
+
+/// Returns a sentence if some of the `moves` cut their clusters off.
+pub fn cut_off<'a>(cache: &Cache, moves: impl Iterator<Item = Move<'a>>) -> Option<String> {
+    let mut cut_off = moves.filter_map(|Move { target, to, assumed_from }| {
+        let from = assumed_from.or_else(|| address::is_cut_off_by(cache, target, &to))?;
+        Some((&target.meta.name, from, to))
+    });
+    let (first, from, to) = cut_off.next()?;
+    Some(format!(
+        "the charts of {} would move, such as those of {first} from {from} to {to}. Their clusters would get no further \
+         change. Keep the address, or run `apply` with --allow-move and then `connect` for each cluster",
+        counted(1 + cut_off.count(), "Target")
+    ))
+}
 
 fn may_move(Edit { key, before, after }: &Edit<'_>) -> bool {
     let differs =
@@ -65,23 +90,16 @@ pub(super) async fn refusal(client: &Client, edits: &[Edit<'_>]) -> Option<Strin
             let gap = answer.as_ref().err().filter(|it| !matches!(it, solar_explain::Gap::Forbidden(_)))?;
             Some(format!("cannot tell which clusters a new address cuts off: {}", gap.describe(query.kind)))
         });
-        let cut_off = cache.targets.iter().filter_map(|target| {
+        let moves = cache.targets.iter().filter_map(|target| {
             let name = &target.meta.name;
             let used = targets.get(name).map_or(&target.registry, |it| &it.registry);
             let is_edited = registries.contains_key(used) || *used != target.registry;
             snapshot.ask(Query::one(&Object::new("Registry", used)));
             let registry = registries.get(used).or(cache.registries.get(used).map(AsRef::as_ref));
-            let new = address::of_charts(registry.filter(|_| is_edited)?, name);
-            Some((name, address::is_cut_off_by(cache, target, &new)?, new))
+            let to = address::of_charts(registry.filter(|_| is_edited)?, name);
+            Some(Move { target, to, assumed_from: None })
         });
-        let cut_off: Vec<_> = cut_off.collect();
-        let refusal = cut_off.first().map(|(first, old, new)| {
-            format!(
-                "the charts of {} would move, such as those of {first} from {old} to {new}. Their clusters would get no \
-                 further change. Keep the address, or add --allow-move and then run `connect` for each cluster",
-                counted(cut_off.len(), "Target")
-            )
-        });
+        let refusal = cut_off(cache, moves);
         failure.or(refusal)
     };
     Box::pin(Source::new(client.clone(), None).fetch(find)).await

@@ -22,9 +22,11 @@ pub(crate) struct Edit {
 
 /// Which files are searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Tree {
+pub enum Tree {
     /// Those of HEAD, even if a sparse checkout lacks them.
     Commit,
+    /// Those on the disk that git tracks. They stand for the next commit.
+    Tracked,
     /// Those on the disk that git does not ignore.
     Disk,
 }
@@ -84,6 +86,7 @@ impl Checkout {
     pub(crate) async fn files_with(&self, words: &[&str], tree: Tree) -> Result<BTreeSet<PathBuf>, String> {
         let (place, prefix): (&[&str], &[u8]) = match tree {
             Tree::Commit => (&["--recurse-submodules", "HEAD", "--"], b"HEAD:"),
+            Tree::Tracked => (&["--recurse-submodules"], b""),
             Tree::Disk => (&["--no-recurse-submodules", "--untracked"], b""),
         };
         let mut found = BTreeSet::new();
@@ -119,13 +122,16 @@ impl Checkout {
         Ok(self.ask(async |git| git.ask(&["rev-parse", "--quiet", "--verify", &name]).await).await?.is_none())
     }
 
-    /// Returns whether the commits after `base` have added the content of `file`, or removed it from any file. Says yes if git
-    /// cannot tell.
-    pub(crate) async fn has_touched(&self, base: &str, file: &Path) -> Result<bool, String> {
-        let name = format!("HEAD:{}", file.display());
+    /// Returns whether the step from `base` to `tree` adds the content of `file`, or removes it from any file. Says yes if git
+    /// cannot tell. An edit on the disk only counts once it is staged.
+    pub(crate) async fn has_touched(&self, base: &str, tree: Tree, file: &Path) -> Result<bool, String> {
+        let name = format!("{}:{}", if tree == Tree::Commit { "HEAD" } else { "" }, file.display());
         let hash = self.ask(async |git| git.ask(&["rev-parse", "--quiet", "--verify", &name]).await).await?;
         let Some((hash, base)) = hash.zip(self.resolve(base).await?) else { return Ok(true) };
-        let arguments = ["diff-tree", "-r", "--no-renames", &base, "HEAD", "--"];
-        Ok(self.ask(async |git| git.ask(&arguments).await).await?.is_none_or(|it| it.contains(&hash)))
+        let arguments: &[&str] = match tree {
+            Tree::Commit => &["diff-tree", "-r", "--no-renames", &base, "HEAD", "--"],
+            Tree::Tracked | Tree::Disk => &["diff-index", "--cached", "--no-renames", &base, "--"],
+        };
+        Ok(self.ask(async |git| git.ask(arguments).await).await?.is_none_or(|it| it.contains(&hash)))
     }
 }

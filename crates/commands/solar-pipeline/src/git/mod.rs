@@ -11,7 +11,8 @@ use solar_process::git::{self, Git};
 use solar_process::{Failure, without_credentials};
 
 pub(crate) use self::branches::Branches;
-pub(crate) use self::files::{Edit, Tree};
+pub(crate) use self::files::Edit;
+pub use self::files::Tree;
 
 /// Returns the first digits of a commit, for messages.
 pub fn short(commit: &str) -> &str {
