@@ -132,7 +132,7 @@ fn a_plan_names_each_release_that_a_freeze_does_not_stop() {
     ];
     plan(&repository, "").is(1, &parts).lacks("does not stop Release web");
     repository.replace("defaults.yaml", r#""paused":true,"#, "");
-    plan(&repository, "").is(1, &["Release fleet/web is no longer paused"]).lacks("freeze");
+    plan(&repository, "").is(1, &["the pause of fleet/web ends"]).lacks("freeze");
 }
 
 #[test]

@@ -4,6 +4,7 @@ mod bad_input;
 mod configuration;
 mod defaults;
 mod faults;
+mod gate;
 mod objects;
 mod registries;
 mod secrets;

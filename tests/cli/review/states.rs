@@ -214,7 +214,12 @@ fn a_kustomization_that_lists_releases_is_built_and_other_files_are_left_out() {
     plan(&repository, "--render").is(1, &["-  text: patched", "+  text: again"]).lacks("warning");
     repository.write("fleet/apps/base/kustomization.yaml", "resources: []");
     repository.write("fleet/apps/kustomization.yaml", "resources: [base, ../registry.yaml]");
-    plan(&repository, "").is(1, &["3 to UNINSTALL", "fleet/apps/base/web.yaml is left out"]);
+    plan(&repository, "").is(
+        0,
+        &["fleet/apps/base/web.yaml is left out", "because fleet/apps/base/web.yaml still has its manifest"],
+    );
+    repository.output("rm", &["fleet/apps/base/web.yaml", "fleet/apps/patch.yaml"]);
+    plan(&repository, "").is(1, &["3 to UNINSTALL"]);
 }
 
 #[test]
@@ -420,6 +425,16 @@ fn a_release_whose_manifest_moves_out_of_the_paths_stays() {
     run().is(0, &["`apply` does not prune it, because team/web.yaml still has its manifest"]);
     repository.replace("team/web.yaml", r#""name":"web""#, r#""name":"shop""#);
     run().is(1, &["3 to UNINSTALL"]);
+}
+
+#[test]
+fn a_manifest_that_becomes_a_template_spares_its_release_as_in_apply() {
+    let Some(repository) = with_web(json!({})) else { return };
+    repository.write("team/web.yaml", "kind: Release\nmetadata:\n  name: web\n{{ toYaml .Values.spec }} [\n");
+    repository.output("rm", &["fleet/web.yaml"]);
+    repository.commit("Move it");
+    Ran::of(&mut plan_command(&repository, "--from-git HEAD^1 -R -f fleet --fail-on uninstall,doubt"))
+        .is(0, &["because team/web.yaml still has its manifest"]);
 }
 
 #[test]

@@ -136,9 +136,7 @@ impl Comparison<'_> {
             (old.map_or(&[][..], |it| &it.wanted), old.and_then(|it| it.obstacle.as_ref()));
         let running = old.map_or_else(Vec::new, TargetOutcome::running);
         // Targets that are not edited stay in one group, although each has values of its own.
-        let is_edited = old.is_some_and(|old| {
-            (old.target.userdata, &old.target.labels) != (new.target.userdata, &new.target.labels)
-        });
+        let is_edited = old.is_some_and(|old| old.has_waiting_edits || !old.has_data_of(&new.target));
         let Some(cause) = &new.obstacle else {
             let mut changes = self.of_workloads(&running, new, is_edited);
             changes.extend(self.of_holds(old, new, is_edited));
@@ -238,6 +236,9 @@ impl Comparison<'_> {
         let is_stable = self.after.stable.get(name) == Some(&new.revision);
         let is_withdrawn =
             !is_stable && state.is_some_and(|state| rollout::withdrawal(state, &new.revision).is_some());
+        // The stable revision has passed the stages already.
+        let returns =
+            is_stable && old.is_some_and(|old| old.release == *name && old.revision != new.revision);
         // A new Target gets the stable revision, so no change passes the pause with it.
         let joins_pause = old.is_none() && is_paused(release) && had_stages;
         let stages = self
@@ -248,7 +249,7 @@ impl Comparison<'_> {
         Some(Change {
             stage_number: stage.map(|(at, _)| at + 1),
             stage: stage.map(|(at, stages)| stages.name(at).to_owned()),
-            bypasses_stages: has_stages && stage.is_none() && !is_withdrawn && !joins_pause,
+            bypasses_stages: has_stages && stage.is_none() && !is_withdrawn && !returns && !joins_pause,
             diff,
             ..Change::new(if old.is_some() { Action::Upgrade } else { Action::Install }, Some(new), None)
         })

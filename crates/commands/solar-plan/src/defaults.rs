@@ -46,11 +46,6 @@ fn describe_pause(
 ) {
     let may_have_backlog = is_assumed && old.is_some_and(is_paused);
     if !is_paused(new) {
-        if may_have_backlog {
-            report
-                .notes
-                .push(format!("Release {name} is no longer paused in git, so its waiting changes roll out"));
-        }
         return;
     }
     let text = name.to_string();

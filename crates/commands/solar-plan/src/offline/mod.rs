@@ -1,6 +1,8 @@
 //! `plan --from` and `--from-git`: compares two states in files, without a cluster.
 
 mod admission;
+mod backlog;
+mod checkout;
 mod edits;
 mod elsewhere;
 mod spared;
@@ -14,6 +16,7 @@ use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
 use solar_terminal::interruption::interruptible;
 
+use self::backlog::Backlog;
 use self::edits::Edits;
 use self::states::States;
 use super::manifests::{self, Manifest};
@@ -27,15 +30,14 @@ const DEFAULT_NAMESPACE: &str = "default";
 /// Compares the files with their earlier state.
 pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, String> {
     let namespace = request.namespace.unwrap_or(DEFAULT_NAMESPACE);
-    let States { old, mut new, unread, live, warnings, doubts } =
-        interruptible(|cancel| States::read(request, cancel)).map_err(as_one_error)?;
+    let States { old, new, backlogs, live, warnings, doubts } =
+        interruptible(|cancel| States::read(request, namespace, cancel)).map_err(as_one_error)?;
     let [warnings, doubts] = [warnings, doubts].map(|all| all.iter().map(|it| escape::line(it)).collect());
     let mut report = Report { warnings, doubts, ..Report::default() };
     report.doubts.extend(admission::check(&old, &new, namespace).map_err(as_one_error)?);
-    report.warnings.extend(spared::keep(&old, &mut new, &unread, namespace));
     report.warnings.extend(folders::renames(&old, &new, namespace));
     unknown::other_kinds(&old, &new, namespace, &mut report);
-    let built = render::Built::of(old.iter().chain(&new));
+    let built = render::Built::of(old.iter().chain(&new).chain(backlogs.iter().flat_map(|it| &it.objects)));
 
     let (mut old, mut new) = (manifests::pick(old, namespace)?, manifests::pick(new, namespace)?);
     // The change may have edited the file of `--targets`, too.
@@ -54,10 +56,14 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
 
     // An older Release takes precedence over a rival.
     let then = now - SignedDuration::from_hours(1);
-    let (mut world, before, faults) = World::assume(&old, request.rendering.is_some(), then);
+    let (mut world, mut before, faults) = World::assume(&old, request.rendering.is_some(), then);
     report.doubts.extend(faults);
     let weak_before = world.weak_grants();
     let known: BTreeSet<_> = old.iter().flat_map(|it| world.mistakes(it, &before)).collect();
+    let resumed: Vec<_> = backlogs.iter().map(Backlog::note).collect();
+    for backlog in backlogs {
+        backlog.rewind(&mut before, &old, namespace, request.rendering.is_some(), then)?;
+    }
 
     new.extend(assumed.manifests.iter().cloned());
     let edits = Edits::between(&old, &new);
@@ -71,6 +77,7 @@ pub fn against_files(request: &Request<'_>, now: Timestamp) -> Result<Plan, Stri
     report.warnings.extend(mistakes.into_iter().map(Mistake::into_sentence));
     report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
     report.notes = world.doctors_findings(&edits.changed.iter().collect::<Vec<_>>());
+    report.notes.extend(resumed);
     report.warnings.extend(displaced::warnings(world.cache(), &before, &after));
     report.groups = changes::between(&before, &after);
     report.dangers.extend(crate::danger::moves::danger(world.cache(), &before, &after));

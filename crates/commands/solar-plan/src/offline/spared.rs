@@ -1,136 +1,146 @@
 //! The objects that the new files lack, but that `apply` would not prune.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use solar_build::{Object, Reads, is_manifest, mark_against_pruning, output};
-use solar_explain::escape;
-use solar_process::git::{self, Git};
+use solar_build::Object;
+use solar_pipeline::git::Tree;
+use solar_pipeline::prune::{self, Member, Reason, Search};
+use solar_pipeline::record::Key;
 
+use super::checkout::Comparison;
 use crate::folders::name_of;
-
-/// Returns the manifests in tracked files that the build has not `read`. Untracked files do not count, because `apply` only searches
-/// the commit. A manifest without a namespace may be a namesake, and one with a UID is an export. So these only count if their file
-/// has changed since `revision`. If git fails, the plan shows a move as a deletion.
-///
-/// What `build` has written is for another tool, which deletes an object wherever its source has gone. So none of those counts.
-pub(super) fn elsewhere(revision: &str, path: &Path, read: &Reads) -> Option<Vec<Object>> {
-    let top = top_of(path)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
-    let diff = ["diff-index", "--cached", "-z", "--name-only", "--end-of-options", revision, "--"];
-    let search = ["grep", "--cached", "-z", "-l", "-F", "-e", solar_api::GROUP];
-    let [changed, with_own_kinds] = [&diff[..], &search]
-        .map(|it| runtime.block_on(Git::at(&top).ask(it)).ok().flatten().unwrap_or_default());
-    let changed: BTreeSet<_> = changed.split('\0').collect();
-    let is_certain = |it: &Value| it["metadata"]["namespace"].is_string() && it["metadata"]["uid"].is_null();
-    let (mut objects, mut built) = (Vec::new(), Vec::new());
-    for file in
-        (&changed | &with_own_kinds.split('\0').collect()).into_iter().filter(|it| is_manifest(Path::new(it)))
-    {
-        let path = top.join(file);
-        if !path.is_symlink() && !read.files.contains(&path) {
-            let text = solar_input::text(&path).unwrap_or_default();
-            let values = solar_input::objects(&text);
-            if output::is_own(&text) && !changed.contains(file) {
-                built.extend(values.into_iter().flatten());
-                continue;
-            }
-            let values = values.into_iter().flatten().filter(|it| changed.contains(file) || is_certain(it));
-            objects.extend(values.map(|value| Object { file: file.to_owned(), value, ..Object::default() }));
-        }
-    }
-    let key = |it: &Value| format!("{} {}", it["kind"], it["metadata"]["name"]);
-    let built: BTreeSet<_> = built.iter().map(key).collect();
-    objects.retain(|it| !built.contains(&key(&it.value)));
-    Some(objects)
-}
 
 /// The kinds whose deletion can uninstall a workload.
 const BINDING_KINDS: [&str; 4] = ["Release", "Target", "Profile", "ReleaseBinding"];
 
-/// Returns a doubt for each manifest that the change removes from the `paths`, although no `known` object came from it. `apply` may have
-/// spared its object when the build stopped reading the file, and then prunes it now.
-pub(super) fn abandoned(revision: &str, paths: &[PathBuf], known: &[&Object]) -> Option<Vec<String>> {
-    let top = top_of(paths.first()?)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
-    let ask = |arguments: &[&str]| runtime.block_on(Git::at(&top).ask(arguments)).ok().flatten();
-    let inside: Vec<_> = paths.iter().filter_map(|it| it.canonicalize().ok()).collect();
-    let changed =
-        ask(&["diff-index", "-z", "--name-only", "--diff-filter=DM", "--end-of-options", revision, "--"])?;
-    let search = ask(&["grep", "-z", "-l", "-F", "-e", solar_api::GROUP, revision, "--"])?;
-    let with_own_kinds: BTreeSet<_> = search.split('\0').collect();
-    let keys = |text: &str| -> BTreeSet<_> {
-        solar_input::objects(text)
-            .iter()
-            .flatten()
-            .filter_map(|it| {
-                let kind = BINDING_KINDS
-                    .into_iter()
-                    .find(|kind| it["kind"] == *kind && group(it) == Some(solar_api::GROUP))?;
-                Some((kind, it["metadata"]["name"].as_str()?.to_owned()))
-            })
-            .collect()
-    };
-    let mut doubts = Vec::new();
-    for file in changed.split('\0') {
-        let (path, blob) = (top.join(file), format!("{revision}:{file}"));
-        if !with_own_kinds.contains(&*blob) || !inside.iter().any(|it| path.starts_with(it)) {
-            continue;
-        }
-        let now = keys(&solar_input::text(&path).unwrap_or_default());
-        for (kind, name) in keys(&ask(&["cat-file", "blob", &blob]).unwrap_or_default()).difference(&now) {
-            // A kustomization may add a prefix or a suffix.
-            let is_it = |it: &&Object| {
-                let built = it.value["metadata"]["name"].as_str().unwrap_or_default();
-                it.value["kind"] == *kind
-                    && (built == name || built.contains(name) && path.ends_with(&it.file))
-            };
-            if !known.iter().any(is_it) {
-                doubts.push(format!(
-                    "{file} loses the manifest of {kind} {name}, which the build did not read. If the object was applied earlier, \
-                     `apply` has spared it for that manifest, and prunes it now"
-                ));
-            }
-        }
+fn key(object: &Object, namespace: &str) -> Key {
+    let (value, name) = (&object.value, name_of(object, namespace));
+    Key {
+        group: value["apiVersion"]
+            .as_str()
+            .and_then(|it| it.rsplit_once('/'))
+            .unwrap_or_default()
+            .0
+            .to_owned(),
+        kind: value["kind"].as_str().unwrap_or_default().to_owned(),
+        namespace: name.namespace.to_string(),
+        name: name.name.to_string(),
     }
-    Some(doubts)
 }
 
-fn top_of(path: &Path) -> Option<PathBuf> {
-    git::top(&std::path::absolute(path).ok()?.ancestors().find_map(|it| it.canonicalize().ok())?)
+/// Returns why `apply` would spare some of the objects that are `gone` from the `new` ones.
+///
+/// What only the record of a set could tell counts as no reason, so the plan rather shows one deletion too many.
+fn reasons(
+    comparison: Option<&Comparison<'_>>,
+    gone: &BTreeMap<Key, &Object>,
+    new: &[Object],
+) -> Result<BTreeMap<Key, Reason>, String> {
+    let members: Vec<_> =
+        gone.iter().map(|(key, it)| Member { key, object: &it.value, last_written: None }).collect();
+    let Some(it) = comparison.filter(|_| !gone.is_empty()) else {
+        return Ok(prune::marked(&members));
+    };
+    let has_edits = !it.ask(&["status", "--porcelain", "--untracked-files=no"]).is_empty();
+    let search = Search {
+        checkout: &it.checkout,
+        tree: if has_edits { Tree::Tracked } else { Tree::Commit },
+        base: Some(it.revision),
+        applied: new.iter().map(|it| Path::new(&it.file)).collect(),
+    };
+    it.runtime.block_on(prune::spared(&search, &members))
 }
 
 /// Adds the spared ones among the `old` objects to the `new` ones, and returns a warning for each.
 pub(super) fn keep(
+    comparison: Option<&Comparison<'_>>,
     old: &[Object],
     new: &mut Vec<Object>,
-    elsewhere: &[Object],
     namespace: &str,
-) -> Vec<String> {
-    let key = |it: &Object, namespace: &str| {
-        (it.value["kind"].as_str().unwrap_or_default().to_owned(), name_of(it, namespace))
-    };
-    let present: BTreeSet<_> = new.iter().map(|it| key(it, namespace)).collect();
-    let mut warnings = Vec::new();
-    for object in old.iter().filter(|it| !present.contains(&key(it, namespace))) {
-        let own @ (kind, name) = &key(object, namespace);
-        let moved = elsewhere
-            .iter()
-            .find(|it| group(&it.value) == group(&object.value) && key(it, &name.namespace) == *own);
-        let why = match (moved, mark_against_pruning(&object.value)) {
-            (Some(it), _) => format!("{} still has its manifest. Another tool would delete it", it.file),
-            (None, Some(mark)) => format!("it has {mark}"),
-            (None, None) => continue,
-        };
-        warnings.push(escape::line(&format!(
-            "{kind} {name} is gone from the files, but `apply` does not prune it, because {why}"
-        )));
-        new.push(object.clone());
+) -> Result<Vec<String>, String> {
+    let mut gone: BTreeMap<_, _> = old.iter().map(|it| (key(it, namespace), it)).collect();
+    for object in &*new {
+        gone.remove(&key(object, namespace));
     }
-    warnings
+    let mut warnings = Vec::new();
+    for (key, reason) in reasons(comparison, &gone, new)? {
+        let other_tools = match reason {
+            // What `build` has written is for another tool, which deletes an object wherever its source has gone.
+            Reason::Manifest { is_built: true, .. } => continue,
+            Reason::Manifest { .. } => ". Another tool would delete it",
+            Reason::Mark(_) => "",
+        };
+        warnings.push(format!(
+            "{key} is gone from the files, but `apply` does not prune it, because {reason}{other_tools}"
+        ));
+        new.push(gone[&key].clone());
+    }
+    Ok(warnings)
 }
 
-fn group(object: &Value) -> Option<&str> {
-    object["apiVersion"].as_str().map(|it| it.rsplit_once('/').map_or("", |(group, _)| group))
+/// Returns the manifests of [`BINDING_KINDS`] that the change removes from the files in `paths`.
+fn removed(comparison: &Comparison<'_>, paths: &[PathBuf]) -> Vec<Object> {
+    let Comparison { checkout, revision, .. } = comparison;
+    let inside: Vec<_> = paths.iter().filter_map(|it| it.canonicalize().ok()).collect();
+    let changed = comparison.ask(&[
+        "diff-index",
+        "-z",
+        "--name-only",
+        "--diff-filter=DM",
+        "--end-of-options",
+        revision,
+        "--",
+    ]);
+    let search = comparison.ask(&["grep", "-z", "-l", "-F", "-e", solar_api::GROUP, revision, "--"]);
+    let with_own_kinds: BTreeSet<_> = search.split('\0').collect();
+    let binds = |it: &Value| {
+        solar_build::check::own_kind(it).is_ok_and(|kind| kind.is_some_and(|it| BINDING_KINDS.contains(&it)))
+    };
+    let name = |it: &Value| format!("{} {}", it["kind"], it["metadata"]["name"]);
+    let mut removed = Vec::new();
+    for file in changed.split('\0') {
+        let (path, blob) = (checkout.top.join(file), format!("{revision}:{file}"));
+        if with_own_kinds.contains(&*blob) && inside.iter().any(|it| path.starts_with(it)) {
+            let [old, new] =
+                [comparison.ask(&["cat-file", "blob", &blob]), solar_input::text(&path).unwrap_or_default()]
+                    .map(|text| solar_input::objects(&text).unwrap_or_default());
+            let left: BTreeSet<_> = new.iter().map(name).collect();
+            let gone = old.into_iter().filter(|it| binds(it) && !left.contains(&name(it)));
+            removed.extend(gone.map(|value| Object { file: file.to_owned(), value, chart: None }));
+        }
+    }
+    removed
+}
+
+/// Returns a doubt for each manifest that the change removes from the `paths`, although no `old` or `new` object came from it. `apply`
+/// may have spared its object when the build stopped reading the file, and then prunes it now.
+pub(super) fn abandoned(
+    comparison: &Comparison<'_>,
+    paths: &[PathBuf],
+    [old, new]: [&[Object]; 2],
+    namespace: &str,
+) -> Result<Vec<String>, String> {
+    let removed = removed(comparison, paths);
+    let mut gone: BTreeMap<_, _> = removed.iter().map(|it| (key(it, namespace), it)).collect();
+    gone.retain(|key, Object { file, .. }| {
+        // A kustomization may add a prefix or a suffix.
+        let is_it = |it: &Object| {
+            let built = it.value["metadata"]["name"].as_str().unwrap_or_default();
+            it.value["kind"] == *key.kind
+                && (built == key.name
+                    || built.contains(&key.name) && comparison.checkout.top.join(file).ends_with(&it.file))
+        };
+        !old.iter().chain(new).any(is_it)
+    });
+    let spared = reasons(Some(comparison), &gone, new)?;
+    let doubts = gone.iter().filter(|(key, _)| !spared.contains_key(key)).map(|(Key { kind, name, .. }, it)| {
+        format!(
+            "{} loses the manifest of {kind} {name}, which the build did not read. If the object was applied earlier, `apply` has \
+             spared it for that manifest, and prunes it now",
+            it.file
+        )
+    });
+    Ok(doubts.collect())
 }

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use solar_build::{BuildResult, Commit, Object, Sources};
 use tokio_util::sync::CancellationToken;
 
+use super::backlog::{self, Backlog, History};
+use super::checkout::Comparison;
 use super::spared;
 use crate::{Place, Request};
 
@@ -15,9 +17,10 @@ const MAX_PARENTS: usize = 5;
 /// The objects, as `build` would print them.
 pub(super) struct States {
     pub old: Vec<Object>,
+    /// With the earlier objects that `apply` would spare.
     pub new: Vec<Object>,
-    /// The objects in changed files that are no part of the new state.
-    pub unread: Vec<Object>,
+    /// The states that the Targets still run for the Releases whose pause ends.
+    pub backlogs: Vec<Backlog>,
     /// The objects of `--targets`.
     pub live: Vec<Object>,
     pub warnings: Vec<String>,
@@ -60,7 +63,11 @@ fn build(
 }
 
 impl States {
-    pub fn read(request: &Request<'_>, cancel: &CancellationToken) -> Result<Self, Vec<String>> {
+    pub fn read(
+        request: &Request<'_>,
+        namespace: &str,
+        cancel: &CancellationToken,
+    ) -> Result<Self, Vec<String>> {
         let all = || request.files.iter().chain(request.from).chain(request.targets);
         if all().filter(|it| is_standard_input(it)).count() > 1 {
             return Err(vec!["standard input can only be read once".to_owned()]);
@@ -80,8 +87,7 @@ impl States {
         // Warnings that the earlier state has, too, are not about this change.
         warnings.extend(outcome.warnings.into_iter().filter(|it| !old.warnings.contains(it)));
         warnings.extend(outcome.unfrozen);
-        let new = outcome.objects?;
-        let unread = request.from_git.and_then(|it| spared::elsewhere(it, &request.files[0], &outcome.read));
+        let mut new = outcome.objects?;
 
         // The change may be the correction. A state that cannot be built was never applied.
         if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
@@ -108,12 +114,23 @@ impl States {
             let advice = "the earlier state cannot be built, so it was never applied: compare with the last state that was";
             errors.into_iter().map(|why| format!("in the earlier state, {why}")).chain([advice.to_owned()]).collect::<Vec<_>>()
         })?;
-        let unread = unread.unwrap_or_default();
-        if let Some(revision) = request.from_git {
-            let known: Vec<_> = old.iter().chain(&new).chain(&unread).collect();
-            doubts.extend(spared::abandoned(revision, request.files, &known).into_iter().flatten());
+
+        let comparison = request.from_git.and_then(|it| Comparison::new(it, &request.files[0]));
+        if let Some(comparison) = &comparison {
+            let abandoned = spared::abandoned(comparison, request.files, [&old, &new], namespace);
+            doubts.extend(abandoned.map_err(|why| vec![why])?);
         }
-        Ok(Self { old, new, unread, live, warnings, doubts })
+        warnings
+            .extend(spared::keep(comparison.as_ref(), &old, &mut new, namespace).map_err(|why| vec![why])?);
+
+        let resumed = backlog::resumed(&old, &new, namespace);
+        let history =
+            comparison.filter(|_| !resumed.is_empty()).map_or_else(History::default, |it| it.history());
+        let (backlogs, unknown) = backlog::find(resumed, &history, namespace, |commit| {
+            of_commit(request, commit, RepeatedKeys::Refused, cancel).ok()?.outcome.objects.ok()
+        });
+        doubts.extend(backlog::doubt(&unknown));
+        Ok(Self { old, new, backlogs, live, warnings, doubts })
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use solar_api::ReleaseSpec;
 use solar_build::{Object, check};
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
@@ -21,13 +22,23 @@ pub(super) fn effects(
     all: &[Manifest],
     report: &mut Report,
 ) {
-    report.doubts.extend(edits.changed.iter().filter_map(|it| doubt(it, "is new or edited", outcomes, all)));
+    let edited = edits.changed.iter().filter(|it| !keeps_workload(it, outcomes));
+    report.doubts.extend(edited.filter_map(|it| doubt(it, "is new or edited", outcomes, all)));
     for manifest in edits.deleted.values() {
         if let Some(doubt) = doubt(manifest, "is deleted", outcomes, all) {
             report.likely.extend(binds(manifest).then_some(FailOn::Uninstall));
             report.doubts.push(doubt);
         }
     }
+}
+
+/// Returns whether `edited` is a Release that has the same workload and the same selector in both `outcomes`.
+fn keeps_workload(edited: &Manifest, outcomes: [&Installations; 2]) -> bool {
+    let [old, new] = outcomes.map(|it| {
+        let (spec, revision) = (&it.releases.get(&edited.name)?.spec, it.revisions.get(&edited.name)?);
+        Some((ReleaseSpec { rollout: None, ..spec.clone() }, revision.content_id()))
+    });
+    edited.kind == "Release" && old.is_some() && old == new
 }
 
 fn doubt(edited: &Manifest, event: &str, outcomes: [&Installations; 2], all: &[Manifest]) -> Option<String> {

@@ -111,9 +111,16 @@ pub(super) struct TargetOutcome {
     pub is_replaced: bool,
     /// The workloads in that chart, if there is an obstacle or a hold, and they are known.
     pub delivered: Option<Vec<Workload>>,
+    /// Whether a pause has kept edits of its labels or `userdata` from a workload.
+    pub has_waiting_edits: bool,
 }
 
 impl TargetOutcome {
+    /// Returns whether its Target has the labels and the `userdata` of `other`.
+    pub(super) fn has_data_of(&self, other: &CachedTarget) -> bool {
+        (self.target.userdata, &self.target.labels) == (other.userdata, &other.labels)
+    }
+
     /// Returns the workloads that the Target has, or gets without further changes.
     pub(super) fn running(&self) -> Vec<&Workload> {
         let Some(delivered) = &self.delivered else { return self.wanted.iter().collect() };
@@ -323,6 +330,7 @@ impl World {
                     obstacle: preview.obstacle.clone(),
                     is_replaced: preview.is_replaced,
                     delivered,
+                    has_waiting_edits: false,
                 },
             );
         }
