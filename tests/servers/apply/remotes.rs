@@ -130,32 +130,32 @@ fn a_silent_remote_delays_a_job_and_its_login_stays_secret() {
 }
 
 #[test]
-fn the_revert_of_a_merge_request_fails_its_commit_until_it_is_reverted() {
+fn a_commit_fails_while_its_files_are_as_before_whatever_the_messages_say() {
     let Some(team) = Team::new("request") else { return };
-    let merge = |number: u8, message: &str| {
+    let merge = |file: &str, text: &str, message: &str| {
         team.repository.git(&["checkout", "-B", "topic"]);
-        team.repository.write(&format!("{number}.txt"), "");
+        team.repository.write(file, text);
         team.repository.commit(message);
         team.repository.git(&["checkout", "main"]);
-        team.repository.git(&[
-            "merge",
-            "--no-ff",
-            "topic",
-            "-m",
-            &format!("Merge\n\nSee merge request team/fleet!{number}"),
-        ]);
+        team.repository.git(&["merge", "--no-ff", "topic", "-m", "Merge"]);
         team.repository.git(&["rev-parse", "HEAD"])
     };
+    merge("a.txt", "old", "Add");
     team.push(1);
     team.apply("").gives(0, &[]);
-    let wait = format!("wait --timeout 0 --commit {}", merge(1, "Change"));
-    team.apply("").gives(0, &[]);
-    merge(12, "Another change");
-    merge(13, "Revert\n\nThis reverts merge request !1");
-    merge(14, "Revert\n\nThis reverts merge request !13");
-    team.apply("").gives(0, &[]);
-    team.run(&wait).omits("reverted");
-    merge(15, "Revert\n\nThis reverts merge request !1");
-    team.apply("").gives(0, &[]);
-    team.run(&wait).gives(1, &["reverted"]);
+    let change = merge("a.txt", "new", "Change");
+    for (file, text, message, is_reverted) in [
+        ("a.txt", "old", "Tidy up".to_owned(), true),
+        ("a.txt", "new", "Tidy up again".to_owned(), false),
+        ("b.txt", "", format!("Revert\n\nThis reverts commit {change}."), false),
+    ] {
+        merge(file, text, &message);
+        team.apply("").gives(0, &[]);
+        let ended = team.run(&format!("wait --timeout 0 --commit {change}"));
+        if is_reverted {
+            ended.gives(1, &["reverted"]);
+        } else {
+            ended.omits("reverted");
+        }
+    }
 }

@@ -206,6 +206,9 @@ impl World {
 
         let (is_green, mut is_sound) = (self.is_green(head).await, true);
         let is_relabelled = commits.iter().any(|it| it.rings != head.rings);
+        // After a prune, and on an edited Target, every workload counts.
+        let has_pruned =
+            commits.windows(2).any(|it| it[0].releases.keys().any(|name| !it[1].releases.contains_key(name)));
         self.check(targets() == uids, "a Target in the files is pruned");
         for (name, old, old_hotfixes) in before {
             let (now, file) = (self.stored("Release", name), head.releases.get(name));
@@ -216,7 +219,7 @@ impl World {
                 check(is_paused(&now) == is_paused(&old), "a pause is lost");
             }
             let is_edited = commits.iter().any(|it| it.releases.get(name) != file);
-            if is_edited || is_relabelled {
+            if is_edited || is_relabelled || has_pruned {
                 let keeps_hotfix =
                     now["spec"]["values"]["image"] == HOTFIX && base.releases.get(name) == file;
                 is_sound &= !(head.is_bad(name) || is_paused(&now) || keeps_hotfix);
@@ -236,7 +239,9 @@ impl World {
                         .iter()
                         .filter(|_| is_open)
                         .filter_map(|it| Commit { rings: head.rings, ..it.clone() }.wanted(name, at));
-                    let mut earlier = earlier.flat_map(|it| [with_hotfix(it.clone()), it]);
+                    // A Release that the commit does not touch keeps its hotfix.
+                    let patched = wanted.clone().filter(|_| base.releases.get(name) == file).map(with_hotfix);
+                    let mut earlier = earlier.flat_map(|it| [with_hotfix(it.clone()), it]).chain(patched);
                     let wanted = earlier.find(|it| Some(it) == running.as_ref()).or(wanted);
                     check(wanted.as_ref().is_none_or(|it| it[FAILURE].is_null()), "a bad commit is green");
                     check(

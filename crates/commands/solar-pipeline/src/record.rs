@@ -168,7 +168,7 @@ pub struct Change {
     /// The same afterwards. `None` if it is pruned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// What it affects.
+    /// What the cluster no longer knows of its earlier state.
     #[serde(default)]
     pub effect: Effect,
 }
@@ -192,9 +192,6 @@ pub struct Run {
     pub prunes: bool,
     /// [`Guard::commit`] before this run. The run brings the commits after that one.
     pub base: Option<String>,
-    /// The commits that those say they revert, as `git revert` writes it, unless that revert is reverted among them, too.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub reverts: Vec<String>,
     /// A hash of its manifests, by which a repetition is recognized.
     pub files: String,
     /// How far it has come.

@@ -12,6 +12,7 @@ mod chart_record;
 mod component;
 mod component_version;
 mod defaults;
+mod delivery_status;
 mod discovery;
 mod forms;
 mod json_schema;
@@ -50,6 +51,7 @@ pub use component_version::{
     ResourceAccess, component_object_name,
 };
 pub use defaults::Defaults;
+pub use delivery_status::{DeliveryGroup, DeliveryStatus};
 pub use discovery::{DiscoveryFilter, DiscoveryStatus, SkippedVersion};
 pub use forms::malformed_text;
 pub use json_schema::{json_schema_files, package_json_schema_files};

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::chart::{ChartSource, ChartStatus};
 use crate::defaults::Defaults;
+use crate::delivery_status::DeliveryStatus;
 use crate::rollout::Rollout;
 use crate::rollout_status::RolloutStatus;
 use crate::schema;
@@ -222,6 +223,9 @@ pub struct ReleaseStatus {
     /// The state of its workloads, and what its change waits for, as kubectl and `status` show them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub summary: Option<ReleaseSummary>,
+    /// The result on its Targets, as `wait` reads it. Absent without `spec.rollout` if none of them has a report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delivery: Option<DeliveryStatus>,
     /// How far the last change has come. Absent without `spec.rollout`, unless a withdrawal still counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,

@@ -100,6 +100,9 @@ pub struct TargetStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default)]
     pub observed_generation: i64,
+    /// For each namespace, a hash of the labels, bindings, Registries and grants that the conditions describe.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub observed_inputs: BTreeMap<String, String>,
     /// Time of the report on which the last change of `Installed` is based. Earlier reports no longer count.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
@@ -122,6 +125,9 @@ pub struct TargetStatus {
     /// The Releases with stages whose values an edit of the Target changes on its turn, as `NAMESPACE/NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub edited: Vec<String>,
+    /// The unbound Releases whose workloads are still in its charts, or in its last report, as `NAMESPACE/NAME`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub leaving: Vec<String>,
     /// The restores that the Target has noticed. Until they are over, removals wait for a confirmation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub restores: Vec<NoticedRestore>,

@@ -273,10 +273,6 @@ impl Job<'_> {
         let files: BTreeMap<_, _> =
             manifests.iter().map(|it| (&it.key, history::public(&it.key, it.hash()))).collect();
         let base = record.commit().map(str::to_owned);
-        let reverts = match checkout.as_ref().zip(record.last_commit()).filter(|_| commit.is_some()) {
-            Some((checkout, last)) => checkout.reverts(last).await?,
-            None => Vec::new(),
-        };
         let run = Run {
             time: self.now,
             commit: commit.clone(),
@@ -284,7 +280,6 @@ impl Job<'_> {
             uncommitted: uncommitted.clone(),
             prunes: self.flags.prune,
             base: base.clone(),
-            reverts,
             files: fields::hash(&json!(files)),
             changes,
             ..Run::default()

@@ -1,24 +1,18 @@
-//! Which workloads a changed object affects.
-//!
-//! An effect is a rule, such as "the Targets whose label `ring` was `a`", and no list. So its size does not grow with the fleet, and
-//! `apply` need not read the fleet. `wait` applies the rules to the objects that it watches.
+//! What `wait` needs to know about an object as it was before a run.
 
 mod leaves;
-mod reach;
 
 use std::collections::BTreeSet;
 
 use kube::Client;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use solar_core::access::hostname::Hostname;
 use solar_core::naming::object::ObjectName;
 use solar_core::store::table::IndexKey;
-use solar_explain::{Gap, Query, Snapshot};
+use solar_explain::{Query, Snapshot};
 use solar_fleet::Source;
 
 pub(crate) use self::leaves::Leaves;
-pub(crate) use self::reach::Reach;
 use crate::record::Key;
 
 /// An object that a run is about to write or to prune.
@@ -31,137 +25,100 @@ pub struct Edit<'a> {
     pub after: Option<&'a Value>,
 }
 
-/// What `wait` follows because of one object. By default, that is all that uses the object.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+/// The facts that an edit takes out of the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Effect {
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    reach: Vec<Reach>,
     /// The earlier values of a few changed fields.
     #[serde(skip_serializing_if = "Leaves::is_empty")]
     pub(crate) earlier: Leaves,
-    /// The unique name of a pruned Release.
+    /// The other namespaces with Targets of a RegistryBinding, or of a pruned Release.
+    #[serde(rename = "pulling", skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) namespaces: BTreeSet<String>,
+    /// The number of Targets that had accepted a pruned Release.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) workload: Option<String>,
-    /// The bindings into other namespaces that the edit may remove.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) bound: Vec<Bound>,
-    /// The other namespaces whose Targets a RegistryBinding had before the edit.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) pulling: Vec<String>,
-    /// The other hostnames that a Registry had before the edit.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) hostnames: Vec<String>,
-}
-
-// A LabelSelector only has strings, but lacks this trait.
-impl Eq for Effect {}
-
-/// The bindings of a Release to the Targets of another namespace. Once they are deleted, nothing else leads there.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Bound {
-    pub release: String,
-    pub namespace: String,
-    pub count: usize,
-    /// When the last one was created, in seconds since 1970.
-    pub newest: i64,
+    pub(crate) targets: Option<usize>,
 }
 
 impl Effect {
     /// Returns the part of the effect that follows from the edit alone.
-    pub(crate) fn of(edit: &Edit<'_>) -> Self {
-        let both = edit.before.zip(edit.after).filter(|_| edit.key.own_kind().is_some());
-        let pruned = edit.before.filter(|_| edit.after.is_none() && edit.key.own_kind() == Some("Release"));
+    fn of(edit: &Edit<'_>) -> Self {
+        let Some((old, kind)) = edit.before.zip(edit.key.own_kind()) else { return Self::default() };
+        let selected = old["status"]["targetNamespaces"].as_array().into_iter().flatten();
+        let namespaces = selected.chain([&old["spec"]["targetRef"]["namespace"]]).filter_map(Value::as_str);
+        let is_other = |it: &&str| kind == "RegistryBinding" && !["", &edit.key.namespace].contains(it);
         Self {
-            reach: Some(reach::of(edit)).filter(|it| *it != [Reach::Whole]).unwrap_or_default(),
-            earlier: both.map(|(old, new)| Leaves::of(old).changed_in(&Leaves::of(new))).unwrap_or_default(),
-            workload: pruned.and_then(|it| it["status"]["effectiveUniqueName"].as_str()).map(str::to_owned),
-            bound: Vec::new(),
-            pulling: pulling(edit),
-            hostnames: Vec::from_iter(former_hostname(edit)),
+            earlier: edit.after.map(|new| Leaves::of(old).changed_in(&Leaves::of(new))).unwrap_or_default(),
+            namespaces: namespaces.filter(is_other).map(str::to_owned).collect(),
+            targets: None,
         }
     }
 
-    pub(crate) fn reach(&self) -> &[Reach] {
-        if self.reach.is_empty() { &[Reach::Whole] } else { &self.reach }
+    /// Returns the effect of pruning `release`. Once its bindings are deleted, nothing else leads to its Targets.
+    fn of_pruned(snapshot: &Snapshot, release: &ObjectName) -> Result<Self, String> {
+        let fields = format!("spec.releaseRef.name={}", release.name);
+        let query = Query { fields, ..Query::all("ReleaseBinding", Some(release.namespace.clone())) };
+        if let Some(Err(gap)) = snapshot.ask(query) {
+            return Err(format!(
+                "cannot list the bindings of Release {release}: {}",
+                gap.describe("ReleaseBinding")
+            ));
+        }
+        let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(release.clone()));
+        let targets: BTreeSet<_> = bindings.filter(|it| !it.is_refused()).map(|it| &it.target).collect();
+        let others = targets.iter().filter(|it| it.namespace != release.namespace);
+        let namespaces = others.map(|it| it.namespace.to_string()).collect();
+        Ok(Self { namespaces, targets: Some(targets.len()), ..Self::default() })
     }
 
     /// Adds the effect of a `later` change of the same object.
     pub fn extend(&mut self, later: Self) {
-        if self.reach != later.reach {
-            self.reach = union(self.reach(), later.reach());
-        }
-        self.bound = union(&self.bound, &later.bound);
-        self.pulling = union(&self.pulling, &later.pulling);
-        self.hostnames = union(&self.hostnames, &later.hostnames);
-        self.workload = later.workload.or(self.workload.take());
+        self.namespaces.extend(later.namespaces);
+        self.targets = later.targets.or(self.targets);
         if self.earlier.is_empty() {
             self.earlier = later.earlier;
         }
     }
 }
 
-fn pulling(edit: &Edit<'_>) -> Vec<String> {
-    let Some(binding) = edit.before.filter(|_| edit.key.own_kind() == Some("RegistryBinding")) else {
-        return Vec::new();
-    };
-    let selected = binding["status"]["targetNamespaces"].as_array().into_iter().flatten();
-    let all = selected.chain([&binding["spec"]["targetRef"]["namespace"]]).filter_map(Value::as_str);
-    all.filter(|it| !it.is_empty() && *it != edit.key.namespace).map(str::to_owned).collect()
-}
-
-fn former_hostname(edit: &Edit<'_>) -> Option<String> {
-    let both = edit.before.zip(edit.after).filter(|_| edit.key.own_kind() == Some("Registry"))?;
-    let [old, new] = [both.0, both.1].map(|it| it["spec"]["hostname"].as_str().map(Hostname::parse));
-    // An invalid hostname has served no workload, and may contain a password.
-    old.filter(|it| Some(it) != new.as_ref() && it.validate().is_ok()).map(|it| it.to_string())
-}
-
-fn union<T: Clone + PartialEq>(one: &[T], other: &[T]) -> Vec<T> {
-    one.iter().chain(other.iter().filter(|it| !one.contains(it))).cloned().collect()
-}
-
-/// Returns the effect of each edit, before any of them is written. It only reads the bindings of Releases that may lose some.
+/// Returns the effect of each edit, before any of them is written.
 pub async fn of(client: &Client, edits: &[Edit<'_>]) -> Result<Vec<Effect>, String> {
-    let mut effects: Vec<_> = edits.iter().map(Effect::of).collect();
-    let ask = |snapshot: &Snapshot| -> Vec<Vec<_>> {
-        let of_edit = |(edit, effect): (&Edit<'_>, &Effect)| {
-            let releases = effect.reach.iter().filter(|_| edit.before.is_some()).filter_map(|it| match it {
-                Reach::Binds(release, _) => Some(edit.key.object_name().sibling(&**release)),
-                _ => None,
-            });
-            releases.map(|release| bound(snapshot, &release)).collect()
+    let ask = |snapshot: &Snapshot| -> Vec<_> {
+        let of_edit = |edit: &Edit<'_>| match (edit.key.own_kind(), edit.after) {
+            (Some("Release"), None) => Effect::of_pruned(snapshot, &edit.key.object_name()),
+            _ => Ok(Effect::of(edit)),
         };
-        edits.iter().zip(&effects).map(of_edit).collect()
+        edits.iter().map(of_edit).collect()
     };
-    let answers = Box::pin(Source::new(client.clone(), None).fetch(ask)).await;
-    for (effect, answers) in effects.iter_mut().zip(answers) {
-        for answer in answers {
-            effect.bound = union(&effect.bound, &answer?);
+    Box::pin(Source::new(client.clone(), None).fetch(ask)).await.into_iter().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_effect_has_what_the_edit_takes_away_and_nothing_of_a_secret() {
+        let status = json!({ "targetNamespaces": ["fleet"] });
+        let old = json!({ "metadata": { "labels": { "x": "a" } }, "data": { "x": "a" }, "status": status });
+        let new = json!({ "metadata": { "labels": { "x": "b" } }, "data": { "x": "b" } });
+        for (key, after, expected) in [
+            ("Secret./n/x", Some(&new), json!({})),
+            ("Release/n/x", Some(&old), json!({})),
+            ("RegistryBinding/n/x", Some(&old), json!({ "pulling": ["fleet"] })),
+            ("RegistryBinding/fleet/x", None, json!({})),
+        ] {
+            let key = &Key::try_from(key.to_owned()).unwrap();
+            assert_eq!(json!(Effect::of(&Edit { key, before: Some(&old), after })), expected, "{key}");
         }
     }
-    Ok(effects)
-}
 
-fn bound(snapshot: &Snapshot, release: &ObjectName) -> Result<Vec<Bound>, String> {
-    let fields = format!("spec.releaseRef.name={}", release.name);
-    let query = Query { fields, ..Query::all("ReleaseBinding", Some(release.namespace.clone())) };
-    if release.is_possible()
-        && let Some(Err(gap)) = snapshot.ask(query)
-        && *gap != Gap::Undefined
-    {
-        return Err(format!(
-            "cannot list the bindings of Release {release}: {}",
-            gap.describe("ReleaseBinding")
-        ));
+    #[test]
+    fn the_effect_in_a_record_of_the_last_release_opens() {
+        let stored = json!({ "reach": [{ "userdata": ["site"] }], "earlier": { "a": "b" }, "workload": "web", "pulling": ["fleet"] });
+        let effect: Effect = serde_json::from_value(stored).unwrap();
+        assert_eq!(json!(effect), json!({ "earlier": { "a": "b" }, "pulling": ["fleet"] }));
     }
-    let bindings = || snapshot.cache.release_bindings.by(&IndexKey::Release(release.clone()));
-    let others: BTreeSet<_> =
-        bindings().map(|it| &it.target.namespace).filter(|it| **it != release.namespace).collect();
-    let all = others.into_iter().map(|namespace| {
-        let times = || bindings().filter(|it| it.target.namespace == *namespace).map(|it| it.created);
-        let (count, newest) = (times().count(), times().max().unwrap_or_default());
-        Bound { release: release.name.to_string(), namespace: namespace.to_string(), count, newest }
-    });
-    Ok(all.collect())
 }

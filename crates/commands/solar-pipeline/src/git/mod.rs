@@ -2,8 +2,8 @@
 
 mod branches;
 mod files;
-mod reverts;
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use solar_core::rollout::source::MAX_SUBJECT;
@@ -76,6 +76,13 @@ impl Checkout {
         }
         let arguments = ["diff-tree", "--quiet", "-r", earlier, later, "--"];
         Ok(earlier != later && self.ask(async |git| git.ask(&arguments).await).await?.is_some())
+    }
+
+    /// Returns the files that differ between two commits.
+    pub(crate) async fn changed_files(&self, old: &str, new: &str) -> Result<BTreeSet<String>, String> {
+        let arguments = ["diff-tree", "-r", "--name-only", old, new, "--"];
+        let names = self.ask(async |git| git.ask(&arguments).await).await?.unwrap_or_default();
+        Ok(names.lines().map(str::to_owned).collect())
     }
 
     /// Returns whether the clone lacks older commits.

@@ -34,3 +34,19 @@ pub(super) async fn is_reset_to(checkout: &Checkout, record: &Record, commit: &s
     };
     Ok(branches.iter().any(|it| now.tips.get(it).is_some_and(|tip| tip == commit)))
 }
+
+/// Returns the last commit of the set if it comes after `commit`, and has all files of that as they were before.
+pub(super) async fn reverter(
+    checkout: &Checkout,
+    record: &Record,
+    commit: &str,
+) -> Result<Option<String>, String> {
+    let Some(last) = record.last_commit().filter(|it| *it != commit) else { return Ok(None) };
+    let Some(parent) = checkout.resolve(&format!("{commit}^")).await? else { return Ok(None) };
+    if checkout.contains(last, commit).await? != Some(true) {
+        return Ok(None);
+    }
+    let (own, since) =
+        (checkout.changed_files(&parent, commit).await?, checkout.changed_files(&parent, last).await?);
+    Ok((!own.is_empty() && own.is_disjoint(&since)).then(|| last.to_owned()))
+}

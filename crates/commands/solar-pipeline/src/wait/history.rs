@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use solar_core::naming::object::ObjectName;
 
 use super::Which;
-use super::checkout::{fetch_later, has_edits_of, is_reset_to};
+use super::checkout::{fetch_later, has_edits_of, is_reset_to, reverter};
 use super::report::WaitState;
 use crate::effect::{Effect, Leaves};
 use crate::git::short;
@@ -40,6 +40,8 @@ pub(super) struct Followed {
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Subject {
     pub title: String,
+    /// The set, as `NAMESPACE/NAME`.
+    pub set: String,
     pub commit: Option<String>,
     /// When its first run began.
     pub time: Option<Timestamp>,
@@ -63,6 +65,8 @@ struct Ancestry {
     has_edits: bool,
     /// Whether the branch was reset to it, while the set has a later commit.
     is_reset: bool,
+    /// The last commit of the set, if that has taken back all its files.
+    reverter: Option<String>,
     /// The commits in the record that contain it.
     within: BTreeSet<String>,
 }
@@ -106,7 +110,8 @@ impl Ancestry {
                 None => false,
             };
             let is_reset = is_reset_to(checkout, record, &commit).await?;
-            return Ok(Self { commit: Some(commit), has_edits, is_reset, within });
+            let reverter = reverter(checkout, record, &commit).await?;
+            return Ok(Self { commit: Some(commit), has_edits, is_reset, reverter, within });
         }
         let mut found = recorded.into_iter().filter(|it| revision.len() >= 4 && it.starts_with(revision));
         match (found.next(), found.next()) {
@@ -151,30 +156,6 @@ fn choose<'a>(record: &'a Record, git: &Ancestry) -> Result<Vec<&'a Run>, &'stat
         );
     }
     Ok(own)
-}
-
-/// Returns the run that has reverted `commit`. If it is reverted in turn, that further run joins `own` instead.
-fn reverter<'a>(record: &'a Record, commit: &str, own: &mut Vec<&'a Run>) -> Option<&'a Run> {
-    let names = |run: &Run, commit: &str| run.reverts.iter().any(|it| commit.starts_with(it));
-    let undoes = |run: &Run, earlier: &Run| {
-        // The revert need not be the last commit of its run.
-        let mut changes = run.changes.iter().filter(|it| it.before != it.after && !run.reverts.is_empty());
-        earlier.commit.as_ref().is_some_and(|it| names(run, it))
-            || changes.any(|new| {
-                earlier.changes.iter().any(|old| old.key == new.key && old.before == new.after)
-                    && own.iter().flat_map(|it| &it.changes).any(|it| it.key == new.key)
-            })
-    };
-    let (mut last, mut is_reverted) = (None, false);
-    for run in &record.runs {
-        if names(run, commit) {
-            (last, is_reverted) = (Some(run), true);
-        } else if last.is_some_and(|last: &Run| last.commit != run.commit && undoes(run, last)) {
-            (last, is_reverted) = (Some(run), !is_reverted);
-        }
-    }
-    own.extend(last.filter(|_| !is_reverted));
-    last.filter(|_| is_reverted)
 }
 
 fn changes(record: &Record, own: &[&Run]) -> BTreeMap<Key, Followed> {
@@ -227,11 +208,17 @@ impl Subject {
     }
 
     pub async fn read(set: &Set, record: &Record, which: &Which) -> Result<Self, String> {
-        Self::of(record, which, &Ancestry::of(record, which).await?).map_err(|why| format!("set {set} {why}"))
+        let subject = Self::of(record, which, &Ancestry::of(record, which).await?);
+        Ok(Self { set: set.to_string(), ..subject.map_err(|why| format!("set {set} {why}"))? })
+    }
+
+    /// Returns whether it changes a Secret, which may hold the login that Targets have been waiting for.
+    pub fn has_new_access(&self) -> bool {
+        self.objects.keys().any(|it| it.is_core("Secret"))
     }
 
     fn of(record: &Record, which: &Which, git: &Ancestry) -> Result<Self, String> {
-        let mut own = match (which, &git.commit) {
+        let own = match (which, &git.commit) {
             (_, Some(it)) => {
                 choose(record, git).map_err(|why| format!("has no run with commit {}: {why}", short(it)))?
             }
@@ -241,8 +228,10 @@ impl Subject {
         };
         let first = *own.first().ok_or("has no such run: run `apply` again")?;
         let commit = git.commit.clone().filter(|_| !first.is_dirty);
-        let verdict = match commit.as_ref().and_then(|it| reverter(record, it, &mut own)) {
-            Some(run) => WaitState::Failed(format!("It is reverted by {}", title(run))),
+        let verdict = match &git.reverter {
+            Some(by) => {
+                WaitState::Failed(format!("It is reverted by commit {}, or a commit before that", short(by)))
+            }
             None if git.is_reset => WaitState::Failed(format!(
                 "Its branch ends with it, but the set has commit {}: after a reset, run `apply` with --allow-other-history",
                 short(record.commit().unwrap_or_default())
@@ -255,6 +244,7 @@ impl Subject {
         let others = own.iter().filter(|it| commit.is_some() && it.commit != commit);
         let places = record.places.iter().filter(|it| it.group == solar_api::GROUP);
         Ok(Self {
+            set: String::new(),
             is_named: false,
             chart_version: None,
             title: match commit.as_deref().map(short) {
@@ -281,7 +271,7 @@ mod tests {
     use super::*;
     use crate::record::{Change, Guard};
 
-    /// Each run is its commit, with changes like `1>2`, reverts like `!b`, `dirty`, `hand` or `begun`. Commits are in alphabetical order.
+    /// Each run is its commit, with changes like `1>2`, `dirty`, `hand` or `begun`. Commits are in alphabetical order.
     fn record(runs: &str) -> Record {
         let (mut record, mut base) = (Record::default(), Some("a".to_owned()));
         for (text, number) in runs.split(", ").zip(1..) {
@@ -300,7 +290,6 @@ mod tests {
                     std::mem::replace(&mut base, commit.clone())
                 },
                 progress: if text.contains("begun") { Progress::Begun } else { Progress::Finished },
-                reverts: text.split(' ').filter_map(|it| stamp(it.strip_prefix('!')?)).collect(),
                 changes: text.split(' ').filter_map(|it| it.split_once('>')).map(change).collect(),
                 prunes: !text.contains("hand"),
                 number,
@@ -331,11 +320,7 @@ mod tests {
             ("b hand, c 1>2", 'b', "Done Manifest(\"2\")"),
             ("b 1>2, c 2>3 begun", 'b', "not finished commit c"),
             ("b 1>2, c 2>3, d 3>1", 'b', "reverted by commit d"),
-            ("b 1>2, c 2>3 !b", 'b', "reverted by commit c"),
-            ("c !b", 'b', "reverted by commit c"),
-            ("c !b, d 1>2 !c", 'b', "Done Manifest(\"2\")"),
-            ("b 1>2, d 2>1 !b, e 1>2 !c", 'b', "Done Manifest(\"2\")"),
-            ("b 1>2, c 2>1 !b, d 1>2 !c, e 2>3 !d", 'b', "reverted by commit e"),
+            ("b 1>2, c 2>1, d 1>2", 'b', "Done Manifest(\"2\")"),
             ("b >1, c 1>", 'b', "reverted by commit c"),
             ("b 1>2, c 2>", 'b', "pruned by commit c"),
             ("b 1>, c >2", 'b', "removal is reverted"),

@@ -4,27 +4,24 @@
 //! | --- | --- |
 //! | `history`, `checkout` | the runs of a commit, and what later runs have done to its changes |
 //! | `objects` | whether the changed objects are stored and processed |
-//! | `interest` | which workloads the changes affect |
-//! | `marks` | how far each of them has come on one Target |
-//! | `release`, `hidden` | the result of a Release: from its marks, or from its status if its Targets cannot be read |
-//! | `tables` | what the facts that these two gather mean for a pipeline |
-//! | `shared` | the result of an object that an unreadable namespace may use |
-//! | `view`, `board` | what is watched, and which marks an event outdates |
+//! | `scope` | which Releases and Targets are followed |
+//! | `release`, `tables`, `target` | what the status of each says |
+//! | `item` | what the results on several Targets mean together |
+//! | `view`, `board` | what is watched |
 //! | `session` | when a result is certain |
 //! | `report` | the output |
 
 mod board;
 mod checkout;
-mod hidden;
 mod history;
-mod interest;
-mod marks;
+mod item;
 mod objects;
 mod release;
 mod report;
+mod scope;
 mod session;
-mod shared;
 mod tables;
+mod target;
 mod view;
 
 use solar_core::naming::object::ObjectName;

@@ -1,7 +1,6 @@
 //! Whether a changed object is stored as the record says, and what the controller makes of it.
 
 use serde_json::Value;
-use solar_api::Rollout;
 use solar_api::names::APPLIED_ANNOTATION;
 use solar_core::store::cache::Cache;
 use solar_explain::phase::Phase;
@@ -20,31 +19,25 @@ pub(super) const UNPROCESSED: &str = "The controller has not processed the last 
 /// What the cache lacks of an object.
 #[derive(Debug, Default)]
 pub(super) struct Details {
-    manifest: Option<String>,
+    /// The set, as `NAMESPACE/NAME`.
+    pub set: String,
+    manifest: String,
     leaves: Leaves,
     /// The fields that differ from git.
     drift: Vec<String>,
-    /// Of a Release, with its defaults.
-    pub rollout: Option<Box<Rollout>>,
 }
 
 impl Details {
-    /// Returns `None` for most objects that the controller has made.
-    pub fn of(kind: &str, raw: &Raw) -> Option<Self> {
-        let release = (kind == "Release").then(|| raw.parse::<solar_api::Release>().ok()).flatten();
-        if release.is_none() && !raw.json().contains(APPLIED_ANNOTATION) {
-            return None;
-        }
-        let object: Value = serde_json::from_str(raw.json()).ok()?;
-        let rollout = release.and_then(|it| it.spec.with_defaults().rollout.clone()).map(Box::new);
-        let Some(stamp) = Stamp::of(&object) else {
-            return rollout.is_some().then(|| Self { rollout, ..Self::default() });
-        };
+    /// Returns `None` unless `apply` has written the object.
+    pub fn of(raw: &Raw) -> Option<Self> {
+        let object: Value =
+            serde_json::from_str(Some(raw.json()).filter(|it| it.contains(APPLIED_ANNOTATION))?).ok()?;
+        let stamp = Stamp::of(&object)?;
         Some(Self {
             drift: stamp.drift(&object),
             leaves: Leaves::of(&object),
-            manifest: Some(stamp.manifest),
-            rollout,
+            manifest: stamp.manifest,
+            set: stamp.set,
         })
     }
 
@@ -74,7 +67,7 @@ pub(super) fn stored(view: &View<'_>, key: &Key, followed: &Followed) -> WaitSta
         Expected::Gone => WaitState::Done,
         _ if !exists => differs("It does not exist"),
         _ if is_deleted => differs("It is being deleted"),
-        Expected::Manifest(hash) if details.and_then(|it| it.manifest.as_ref()) != Some(hash) => {
+        Expected::Manifest(hash) if details.map(|it| &it.manifest) != Some(hash) => {
             differs("It is not the object that was applied, as after a restore")
         }
         _ => match followed.later.as_ref().zip(details) {
@@ -100,20 +93,15 @@ pub(super) fn processed(view: &View<'_>, object: &Object) -> WaitState {
     if let Some(drift) = view.details.get(object).and_then(Details::drift).filter(|_| !is_deleted) {
         return WaitState::Failed(drift);
     }
-    let Some(found) = view.snapshot.explain(object) else { return WaitState::Done };
-    if is_deleted || found.cause == Cause::Unprocessed {
-        return WaitState::Waiting(found.message);
+    // A Release and a Target are judged with their workloads.
+    let has_result = ["Release", "Target"].contains(&object.kind)
+        && view.cache().unreadable.get(object.kind, &object.name).is_none();
+    match view.snapshot.explain(object) {
+        Some(found) if is_deleted => WaitState::Waiting(found.message),
+        _ if has_result => WaitState::Done,
+        Some(found) if found.cause == Cause::Unprocessed => WaitState::Waiting(found.message),
+        found => found.map_or(WaitState::Done, of_explanation),
     }
-    let is_own = match object.kind {
-        _ if view.cache().unreadable.get(object.kind, &object.name).is_some() => true,
-        "Target" => found
-            .condition
-            .as_ref()
-            .is_some_and(|it| it.type_ == solar_api::conditions::registry_resolved::TYPE),
-        "Release" => false,
-        _ => true,
-    };
-    if is_own { of_explanation(found) } else { WaitState::Done }
 }
 
 fn of_explanation(found: Explanation) -> WaitState {

@@ -3,18 +3,20 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use serde::Serialize;
 use serde_json::json;
-use solar_core::naming::object::ObjectName;
-use solar_core::reporting::wording::{counted, grouped, listed_grouped};
+use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 
 use super::history::Subject;
+use super::item::Item;
 
-/// The most Targets that a line names, and the most causes for one count.
-const MAX_NAMED: usize = 10;
+/// The most Targets that a line names, and the most objects in the progress.
+pub(super) const MAX_NAMED: usize = 10;
 /// The most objects and notes in a text. JSON has all.
 const MAX_ITEMS: usize = 100;
+
+/// The end of a message about a failure that is older than the commit.
+pub(super) const OLDER: &str = ". That began before this commit";
 
 /// The format of a result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]
@@ -67,7 +69,11 @@ impl WaitState {
         }
     }
 
-    fn message(&self) -> Option<&str> {
+    pub fn is_failure(&self) -> bool {
+        matches!(self, Self::Failing(_) | Self::Failed(_))
+    }
+
+    pub fn message(&self) -> Option<&str> {
         match self {
             Self::Done => None,
             Self::Waiting(why) | Self::Failing(why) | Self::Failed(why) => Some(why),
@@ -75,101 +81,12 @@ impl WaitState {
     }
 
     /// Returns the exit code, and the words for scripts and for people.
-    fn outcome(&self) -> (u8, &'static str, &'static str) {
+    pub fn outcome(&self) -> (u8, &'static str, &'static str) {
         match self {
             Self::Done => (0, "succeeded", "Succeeded"),
             Self::Waiting(_) => (3, "waiting", "Not yet"),
             Self::Failing(_) | Self::Failed(_) => (1, "failed", "Failed"),
         }
-    }
-}
-
-/// How a Target is counted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub(super) enum Tally {
-    Installed,
-    Removed,
-    NotConfirmed,
-    NotAccepted,
-    Excused,
-    Waiting,
-    Failed,
-}
-
-impl Tally {
-    fn words(self) -> &'static str {
-        match self {
-            Self::Installed => "installed",
-            Self::Removed => "removed",
-            Self::NotConfirmed => "not confirmed",
-            Self::NotAccepted => "not accepted",
-            Self::Excused => "excused",
-            Self::Waiting => "waiting",
-            Self::Failed => "failed",
-        }
-    }
-}
-
-/// The result of one object.
-#[derive(Debug, Default)]
-pub(super) struct Item {
-    pub verdict: WaitState,
-    /// What the status of a Release says, if that stands in for Targets that cannot be read.
-    pub status: Option<String>,
-    /// Whether a cluster has installed new content that no stage has tested.
-    pub is_untested: bool,
-    /// The version of the chart that was judged.
-    pub chart_version: Option<String>,
-    /// A sentence about that version.
-    pub remark: Option<String>,
-    /// The verdict of its worst Target, with the cause under which that Target is named.
-    pub worst: Option<(WaitState, String)>,
-    counts: BTreeMap<Tally, usize>,
-    /// The Targets that have not confirmed the change, by their cause.
-    named: BTreeMap<Tally, BTreeMap<String, Vec<String>>>,
-}
-
-impl From<WaitState> for Item {
-    fn from(verdict: WaitState) -> Self {
-        Self { verdict, ..Self::default() }
-    }
-}
-
-impl Item {
-    pub fn add(&mut self, tally: Tally, target: &ObjectName, why: &str) {
-        *self.counts.entry(tally).or_default() += 1;
-        if tally > Tally::Removed {
-            self.named.entry(tally).or_default().entry(why.to_owned()).or_default().push(target.to_string());
-        }
-    }
-
-    fn lines(&self, object: &str) -> Vec<String> {
-        let mut counts: Vec<_> =
-            self.counts.iter().map(|(it, count)| format!("{} {}", grouped(*count), it.words())).collect();
-        counts.extend(self.status.as_ref().map(|it| format!("by its status: {it}")));
-        if counts.is_empty() && self.verdict == WaitState::Done {
-            counts.push("no Target is affected".to_owned());
-        }
-        let counts = if counts.is_empty() { String::new() } else { format!(" ({})", counts.join(", ")) };
-        let mut lines = vec![format!("{object}: {}{counts}", self.verdict.outcome().1)];
-        let shown = || {
-            self.named
-                .iter()
-                .rev()
-                .flat_map(|(tally, all)| all.iter().take(MAX_NAMED).map(move |it| (tally, it)))
-        };
-        let is_repeated = self.worst.as_ref().is_some_and(|(verdict, why)| {
-            verdict.message() == self.verdict.message() && shown().any(|(_, (cause, _))| cause == why)
-        });
-        if !is_repeated {
-            lines.extend(self.verdict.message().map(|it| format!("  {it}")));
-        }
-        for (tally, (why, targets)) in shown() {
-            lines.push(format!("  {} on {}: {why}", tally.words(), listed_grouped(targets, MAX_NAMED)));
-        }
-        lines.extend(self.remark.iter().map(|it| format!("  {it}")));
-        lines
     }
 }
 
@@ -213,9 +130,6 @@ impl Report {
         for item in self.items.values_mut() {
             item.verdict = match std::mem::take(&mut item.verdict) {
                 WaitState::Failing(why) => WaitState::Waiting(why),
-                WaitState::Done if item.status.is_some() => {
-                    WaitState::Waiting("Its status may still be behind".to_owned())
-                }
                 verdict => verdict,
             };
         }
@@ -264,23 +178,8 @@ impl Report {
     }
 
     fn json(&self) -> serde_json::Value {
-        let item = |(object, it): (&String, &Item)| {
-            let groups = it.named.iter().flat_map(|(tally, all)| {
-                all.iter().map(move |(why, names)| json!({ "state": tally, "message": why, "names": names }))
-            });
-            let mut item = json!({
-                "object": object,
-                "result": it.verdict.outcome().1,
-                "message": it.verdict.message().or(it.status.as_deref()),
-                "counts": it.counts,
-                "targets": groups.collect::<Vec<_>>(),
-            });
-            if let Some(version) = &it.chart_version {
-                item["chartVersion"] = json!(version);
-            }
-            item
-        };
-        let (verdict, objects) = (self.verdict(), self.items.iter().map(item).collect::<Vec<_>>());
+        let (verdict, objects) =
+            (self.verdict(), self.items.iter().map(|(object, it)| it.json(object)).collect::<Vec<_>>());
         json!({
             "result": verdict.outcome().1,
             "message": verdict.message(),

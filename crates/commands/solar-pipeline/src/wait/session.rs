@@ -27,8 +27,6 @@ const DOUBT: Duration = Duration::from_secs(10);
 const PROBATION: Duration = Duration::from_secs(10);
 /// The longest time between two calls of `progress`, which may have held back the last result.
 const IDLE: Duration = Duration::from_secs(5);
-/// How often all Targets are judged, because a cluster falls silent without an event.
-const REFRESH: Duration = Duration::from_mins(1);
 /// How long the first lists may take beyond the timeout.
 const FIRST_READ: Duration = Duration::from_mins(5);
 
@@ -120,23 +118,20 @@ impl<'a> Session<'a> {
             if let (Which::Last, Some(run)) = (&self.which, record.runs.last()) {
                 self.which = Which::Run(run.number);
             }
-            if subject != self.subject {
-                self.board.outdate_all();
-            }
             (self.subject, self.record) = (subject, Some(record));
         }
         Ok(())
     }
 
     /// An outer error ends the command.
-    async fn judge(&mut self, now: Timestamp) -> Result<Result<Report, Blind>, String> {
+    async fn judge(&mut self) -> Result<Result<Report, Blind>, String> {
         if let Some(gap) = &self.gap {
             return Ok(Err(gap.clone()));
         }
         if std::mem::take(&mut self.is_record_new) {
             self.read_record().await?;
         }
-        let judged = self.board.judge(&self.subject, now);
+        let judged = self.board.judge(&self.subject);
         if let (Some((names, _)), Ok(_), false) = (self.which.releases(), &judged, self.has_judged)
             && let Some(name) =
                 names.iter().find(|it| !self.board.has(&solar_explain::Object::new("Release", it)))
@@ -174,7 +169,6 @@ fn ending(judged: Result<&Report, &Blind>) -> Option<(u8, Duration)> {
     match judged {
         Err(blind) => matches!(blind, Blind::Refused(_)).then_some((2, DOUBT)),
         Ok(report) => match report.verdict() {
-            WaitState::Done if report.items.values().any(|it| it.status.is_some()) => Some((0, DOUBT)),
             WaitState::Done if report.items.values().any(|it| it.is_untested) => Some((0, PROBATION)),
             WaitState::Done => Some((0, SETTLE)),
             WaitState::Waiting(_) => None,
@@ -198,14 +192,10 @@ pub async fn follow(
 ) -> Result<Report, String> {
     let began = Instant::now();
     let mut session = Session::new(client, set, which).await?;
-    let (mut refreshed, mut candidate) = (began, (None, began));
+    let mut candidate = (None, began);
     loop {
         let start = Instant::now();
-        if start >= refreshed + REFRESH {
-            session.board.outdate_all();
-            refreshed = start;
-        }
-        let judged = session.judge(clock()).await?;
+        let judged = session.judge().await?;
         let end = ending(judged.as_ref());
         if end != candidate.0 {
             candidate = (end, Instant::now());
@@ -223,9 +213,10 @@ pub async fn follow(
             Err(blind) if !is_first_read => progress(&session.without_sight(&blind)),
             _ => {}
         }
-        let (now, due) = (Instant::now(), refreshed + REFRESH);
+        let now = Instant::now();
         // Judging must leave time for the watches.
         let earliest = now + (start.elapsed() * 2).min(left);
-        session.collect(earliest, certain.unwrap_or(due).min(due).min(now + left.min(IDLE))).await;
+        let due = now + left.min(IDLE);
+        session.collect(earliest, certain.map_or(due, |it| it.min(due))).await;
     }
 }

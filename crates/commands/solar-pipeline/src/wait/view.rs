@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use jiff::Timestamp;
-use solar_core::naming::object::ObjectName;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_core::release::CachedRelease;
 use solar_core::store::cache::Cache;
-use solar_explain::{Cause, Object, Snapshot};
+use solar_explain::{Object, Snapshot};
 
 use super::history::Subject;
 use super::objects::Details;
@@ -16,9 +15,10 @@ pub(super) struct View<'a> {
     pub snapshot: &'a Snapshot,
     pub details: &'a BTreeMap<Object, Details>,
     pub subject: &'a Subject,
+    /// The namespaces that are read completely.
+    pub readable: &'a BTreeSet<Arc<str>>,
     /// The namespaces that cannot be read, each with the kinds that are refused.
     pub hidden: &'a BTreeMap<Arc<str>, BTreeSet<&'static str>>,
-    pub now: Timestamp,
 }
 
 impl<'a> View<'a> {
@@ -26,25 +26,18 @@ impl<'a> View<'a> {
         &self.snapshot.cache
     }
 
-    /// Returns a namespace that the delivery of `release` to `target` depends on, and that cannot be read.
-    pub fn hides(&self, release: &ObjectName, target: &ObjectName) -> Option<&'a Arc<str>> {
-        let registry = self.cache().targets.get(target).map(|it| &it.registry);
-        let version = self.cache().releases.get(release).map(|it| &it.content.component_version);
-        let mut needed = [target, release].into_iter().chain(registry).chain(version);
-        needed.find_map(|it| Some(self.hidden.get_key_value(&it.namespace)?.0))
-    }
-
-    /// Names the right that is missing in a hidden namespace.
-    pub fn missing_right(&self, namespace: &str) -> String {
-        let kinds: Vec<_> =
-            self.hidden.get(namespace).into_iter().flatten().map(|it| solar_fleet::plural(it)).collect();
-        format!("the right to list and watch {} in namespace {namespace}", kinds.join(", "))
-    }
-
-    pub fn is_unprocessed(&self, kind: &'static str, name: &ObjectName) -> bool {
-        self.snapshot
-            .explain(&Object::new(kind, name))
-            .is_some_and(|it| it.cause == Cause::Unprocessed && it.path.len() == 1)
+    /// Says that `what` cannot be confirmed, if one of the `namespaces` is hidden.
+    pub fn unconfirmed<'n>(
+        &self,
+        what: &str,
+        namespaces: impl IntoIterator<Item = &'n str>,
+    ) -> Option<String> {
+        let (namespace, kinds) = namespaces.into_iter().find_map(|it| self.hidden.get_key_value(it))?;
+        let kinds: Vec<_> = kinds.iter().map(|it| solar_fleet::plural(it)).collect();
+        Some(format!(
+            "{what} cannot be confirmed without the right to list and watch {} in namespace {namespace}",
+            kinds.join(", ")
+        ))
     }
 
     /// Returns the id of the content in the spec of `release`, if it has a version.
@@ -52,13 +45,8 @@ impl<'a> View<'a> {
         Some(release.wanted_id(self.cache().component_versions.get(release.version()?)?))
     }
 
-    /// Returns when the change of `release` began.
-    pub fn began(&self, release: &ObjectName) -> Timestamp {
-        let edited = || {
-            let release = self.cache().releases.get(release)?;
-            let time = release.status.get().changes.and_then(|it| it.content.time.max(it.version.time));
-            time.map(|it| it.0).or_else(|| Timestamp::from_second(release.created).ok())
-        };
-        self.subject.time.or_else(edited).unwrap_or_default()
+    /// Returns whether `condition` has had its status since before the first run.
+    pub fn is_older(&self, condition: &Condition) -> bool {
+        self.subject.time.is_some_and(|it| condition.last_transition_time.0.as_second() < it.as_second())
     }
 }

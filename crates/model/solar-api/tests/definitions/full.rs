@@ -412,6 +412,10 @@ fn catalog() -> Vec<Full> {
                     "check": check_reference(), "attempt": 2, "result": "Passed", "author": "tester", "time": "2026-01-02T03:04:05Z",
                     "message": "why", "link": "https://ci.example/1",
                 }],
+                "delivery": {
+                    "revision": "r9", "bindings": "a", "installed": 1,
+                    "groups": [{ "result": "Failed", "message": "why", "count": 1, "targets": ["a/b"] }],
+                },
                 "announced": ["AwaitingCheck"], "suspended": [{ "target": "a/b", "revision": "r9", "behind": true }],
                 "changes": { "content": last_change(), "version": last_change(), "acceptance": last_change() },
             }),
@@ -528,6 +532,7 @@ fn rendering() -> Vec<Full> {
                 "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db", "running": "a", "wanted": "b" }],
                 "takeoverTime": "2026-01-02T03:04:05Z",
                 "restores": [{ "namespace": "default", "name": "last-night", "time": "2026-01-02T03:04:05Z", "over": true }],
+                "observedInputs": { "default": "a" }, "leaving": ["default/db"],
                 "edited": ["default/web"], "withWorkloads": ["web"], "withObjects": ["crds"], "writer": "b", "agentKey": "key", "hadReported": true,
                 "observedGeneration": 1,
                 "conditions": [

@@ -235,6 +235,16 @@ impl Content {
         self.excess.map(Excess::message).or_else(of_values).or_else(|| self.settings.as_ref()?.fault.clone())
     }
 
+    /// Returns a hash of what a Target with these labels gets, if its ComponentVersion has this `generation`.
+    pub(crate) fn hash_for(&self, labels: &BTreeMap<String, String>, generation: Option<i64>) -> PayloadHash {
+        let (values, settings) =
+            (self.values_for(labels).0, self.settings.as_ref().map(|it| it.hash.to_hex()));
+        let (version, rules) =
+            (self.component_version.to_string(), self.per_cluster.as_ref().map(|it| &it.rules));
+        let rules = rules.filter(|it| !it.is_empty());
+        PayloadHash::of(&(version, generation, &self.target_namespace, values.to_hex(), settings, rules))
+    }
+
     /// Returns the positions of the overrides that match these labels.
     pub(crate) fn overrides_for(&self, labels: &BTreeMap<String, String>) -> Vec<usize> {
         self.per_cluster.as_ref().map(|it| it.applying(labels)).unwrap_or_default()

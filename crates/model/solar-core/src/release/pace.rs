@@ -83,6 +83,14 @@ fn outline(status: &ReleaseStatus) -> ReleaseStatus {
     if let Some(it) = &mut status.targets {
         counts.extend([&mut it.installed, &mut it.installing, &mut it.unknown]);
     }
+    if let Some(delivery) = &mut status.delivery {
+        delivery.bindings.clear();
+        counts.push(&mut delivery.installed);
+        for group in &mut delivery.groups {
+            group.targets.clear();
+            counts.push(&mut group.count);
+        }
+    }
     if let Some(summary) = &mut status.summary {
         summary.progress = None;
         if let Some(it) = &mut summary.workloads {

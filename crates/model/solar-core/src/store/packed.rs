@@ -304,13 +304,15 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, edited, restores, takeover_time, with_workloads, with_objects, writer, agent_key, had_reported }
+    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, edited, leaving, observed_inputs, restores, takeover_time, with_workloads, with_objects, writer, agent_key, had_reported }
     api::HeldRelease { release, reason, message, identity, until, running, wanted }
     api::NoticedRestore { namespace, name, time, over }
     api::ReleaseStatus {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
-        announced, changes, suspended, summary
+        announced, changes, suspended, summary, delivery
     }
+    api::DeliveryStatus { revision, bindings, installed, groups }
+    api::DeliveryGroup { result, message, count, targets }
     api::ReleaseSummary { state, progress, workloads, reason, hold }
     api::WorkloadCounts { current, updating, behind, failed, silent, not_confirmed }
     api::ReleaseChanges { content, version, acceptance }

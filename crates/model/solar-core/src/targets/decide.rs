@@ -16,7 +16,7 @@ use super::next::wait::Wait;
 use super::past::Past;
 use super::past::precaution::Precaution;
 use super::report::installed::{self, Comparison};
-use super::report::{cause, condition_events, conditions, differences, removing, signing, status};
+use super::report::{cause, condition_events, conditions, differences, inputs, removing, signing, status};
 use super::wanted::registry::{self, RenderRegistry};
 use super::wanted::releases::{self, Releases};
 use super::wanted::workloads;
@@ -128,6 +128,7 @@ fn next_status(
     differences::set(view, past, examined.parts(), &mut status);
     bootstrap::record::show(view, past, &mut status);
     removing::set(view, past, next, &mut status);
+    status.leaving = removing::leaving(view, past);
     signing::set_certificates(past, registry, &mut status);
     status.report_request_time =
         rollout::report_request(view.cache, view.target).or(status.report_request_time);
@@ -136,6 +137,7 @@ fn next_status(
         installed.record_contents(&mut status);
     }
     installed::warn_of_token(&mut status, view);
+    inputs::set(view, &mut status);
     let cause = cause::of(view, &status.conditions, examined.parts(), bootstrap_chart);
     status.cause = cause.and_then(|cause| cause.to_status());
     status

@@ -64,6 +64,7 @@ pub use past::restore_labels;
 pub use past::restored::{RestoredKind, RestoredObject};
 pub(crate) use past::restored::{RestoredObjects, wake_for_restore};
 pub use preview::{Accepted, Preview, Start, preview};
+pub use report::inputs::inputs;
 pub use report::partial::{partial_deliveries, refusal};
 pub use report::readiness::{Readiness, ReadinessCounts, since};
 pub use report::status::{failure, has_current_chart, postponable};

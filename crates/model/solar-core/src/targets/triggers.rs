@@ -60,6 +60,12 @@ impl Triggers for CachedTarget {
             }
         }
         wake_for_holds(cache, old, new, to);
+        if old.map(|it| (&it.leaving, it.meta.terminating))
+            != new.map(|it| (&it.leaving, it.meta.terminating))
+        {
+            let leaving = old.iter().chain(&new).flat_map(|it| &it.leaving);
+            leaving.filter(|it| cache.releases.get(it).is_some()).for_each(|it| add(to, RELEASE, it));
+        }
         wake_for_silence(cache, old, new, to);
         wake_rollouts_of(cache, &name, to);
         if old.is_some_and(|it| it.suspended) != new.is_some_and(|it| it.suspended)

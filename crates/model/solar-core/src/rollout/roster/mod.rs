@@ -4,6 +4,7 @@ mod comparison;
 mod edited;
 mod membership;
 mod repeated;
+mod results;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +17,7 @@ use solar_api::{
 use self::edited::Look;
 pub(crate) use self::membership::members;
 use self::membership::{absence, bindings, is_member};
+pub use self::results::hash_of_bindings;
 use super::edits::Edits;
 use super::offline::Opening;
 use super::pick::Ticket;
@@ -49,6 +51,8 @@ pub struct Roster {
     workloads: WorkloadCounts,
     /// The Targets that count as failed, and the Targets that fail with content other than the current content.
     failed: BTreeSet<ObjectName>,
+    /// The Targets that have lost their bindings, and still had the Release in their charts.
+    departed: BTreeSet<ObjectName>,
     /// The number of counted Targets with a report, and of those with a delivery, too.
     reports: (i32, i32),
     /// The number of Targets for each content, and how many of them are behind; `None` stands for Targets without a delivery.
@@ -334,6 +338,7 @@ impl Roster {
         let (state, content, release) = (cached.rollout_state(), &cached.content, &cached.meta.name);
         let earlier = self.entries.remove(&name).inspect(|earlier| self.add(earlier, -1));
         self.failed.remove(&name);
+        self.departed.remove(&name);
         self.suspended.remove(&name);
         self.findings.remove(&name);
         self.offline.remove(&name);
@@ -345,6 +350,7 @@ impl Roster {
         let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
         let Some(target) = cache.targets.get(&name) else { return self.place(&name, None) };
         if bindings(cache, release, &name).next().is_none() {
+            self.departed.extend(rollout::installed(cache, release, &name).map(|_| name.clone()));
             // It counts for its stage until the delay of the removal is over, because the binding may come back.
             let has_it = || {
                 rollout::installed(cache, release, &name).is_some_and(|it| !it.presence().has_begun_removal())

@@ -54,6 +54,8 @@ pub struct CachedTarget {
     pub confirmations: Box<[(Box<str>, Option<Confirmation>)]>,
     /// The Releases in `status.held`, by name.
     pub holds: Box<[(ObjectName, HoldReason)]>,
+    /// The Releases in `status.leaving`.
+    pub leaving: Box<[ObjectName]>,
     /// Whether the suspend annotation is `"true"`.
     pub suspended: bool,
     /// Whether that annotation is neither `"true"` nor `"false"`, and so has no effect.
@@ -169,6 +171,12 @@ impl From<&api::Target> for CachedTarget {
                 .map(|(key, value)| ((**key).into(), Confirmation::parse(value)))
                 .collect(),
             holds,
+            leaving: target
+                .status
+                .iter()
+                .flat_map(|it| &it.leaving)
+                .map(|it| rollout::target_name(it, ""))
+                .collect(),
             created: creation_time(&target.metadata),
             former_names: target
                 .spec
@@ -227,6 +235,7 @@ impl CachedObject for CachedTarget {
         keys.extend(IndexKey::into_another(&self.meta.name, Some(&self.registry)));
         keys.extend(self.had_reported.then_some(IndexKey::HadReported));
         keys.extend(self.former_names.iter().cloned().map(IndexKey::Target));
+        keys.extend(self.leaving.iter().filter(|_| !self.meta.terminating).cloned().map(IndexKey::Release));
         let holds = self.holds.iter().filter(|_| !self.meta.terminating);
         keys.extend(holds.clone().map(|(release, reason)| IndexKey::holds(*reason, release)));
         keys.extend(

@@ -6,7 +6,8 @@
 //! | `installed`, `partial` | the deliveries of the Target, also for a reader who sees less, and its condition `Installed` |
 //! | `vanished` | the failure of a change that removes all workloads of a Release |
 //! | `differences` | how held Releases differ from their workloads after a restore or a rebuild |
-//! | `removing` | the condition `Removing` |
+//! | `removing` | the condition `Removing`, and the workloads that are leaving |
+//! | `inputs` | which inputs the status describes |
 //! | `condition_events` | events about a changed status |
 //! | `signing` | the certificates in the status, and the charts that a signature does not cover |
 
@@ -14,6 +15,7 @@ pub(super) mod cause;
 pub(super) mod condition_events;
 pub(super) mod conditions;
 pub(super) mod differences;
+pub(super) mod inputs;
 pub(super) mod installed;
 pub(super) mod partial;
 pub(super) mod readiness;

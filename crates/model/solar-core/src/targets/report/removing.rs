@@ -1,4 +1,6 @@
-//! The condition `Removing`.
+//! The condition `Removing`, and the workloads that are leaving.
+
+use std::collections::BTreeSet;
 
 use solar_api as api;
 use solar_api::conditions::removing::{
@@ -6,7 +8,12 @@ use solar_api::conditions::removing::{
 };
 use solar_api::names::CONFIRM_REMOVAL_ANNOTATION;
 
+use crate::charts::layout;
+use crate::naming::object::ObjectName;
+use crate::render_task::{InstalledRelease, RemovedRelease};
 use crate::reporting::condition::{self, Wanted};
+use crate::store::table::IndexKey;
+use crate::target_report::last_observation;
 use crate::targets::base::cached::confirmation;
 use crate::targets::base::view::View;
 use crate::targets::next::next_chart::NextChart;
@@ -53,6 +60,32 @@ fn describe(view: &View<'_>, removals: &Removals, newest: i64) -> Option<(&'stat
         return Some((reason, format!("{wrong}. {message}")));
     }
     Some((reason, message))
+}
+
+/// Returns the unbound Releases that the charts still have, or whose removal the last report does not show.
+pub(crate) fn leaving(view: &View<'_>, past: &Past) -> Vec<String> {
+    let bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
+    let bound: BTreeSet<_> = bindings.filter(|it| !it.meta.terminating).map(|it| &it.release).collect();
+    let entries = past.undropped().chain(past.pushed_entries().unwrap_or_default());
+    let report = view.cache.reports.get(view.name()).and_then(|it| last_observation(it, view.target).ok());
+    let is_unconfirmed = |removed: &&RemovedRelease| match report {
+        _ if past.undropped().any(|it| *it.name == *removed.name()) => false,
+        Some(report) => {
+            report.version <= removed.after_version
+                || report.releases.iter().any(|it| *it.name == *removed.name() && !it.is_handed_over)
+        }
+        None => view.target.had_reported,
+    };
+    let removed = past.removed().iter().filter(is_unconfirmed).filter_map(RemovedRelease::release);
+    // A chart path may have a shortened name.
+    let path = |it: &ObjectName| layout::release_repository(&view.name().namespace, it);
+    let in_full = |name: ObjectName| {
+        let mut known = bound.iter().copied().chain(view.cache.releases.names());
+        known.find(|it| it.namespace == name.namespace && path(it) == path(&name)).cloned().unwrap_or(name)
+    };
+    let others = entries.map(InstalledRelease::release).chain(removed).filter(|it| !bound.contains(it));
+    let unbound: BTreeSet<_> = others.map(in_full).filter(|it| !bound.contains(it)).collect();
+    unbound.iter().map(ToString::to_string).collect()
 }
 
 /// Sets the condition `Removing`, or removes it. A wait for `confirm-removal` comes before a wait for the cluster.

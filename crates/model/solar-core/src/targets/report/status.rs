@@ -134,6 +134,7 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
         && stored.chart_url == status.chart_url
         && stored.held == status.held
         && stored.edited == status.edited
+        && stored.leaving == status.leaving
         && stored.takeover_time == status.takeover_time
         && stored.had_reported == status.had_reported
         && stored.certificates == status.certificates;

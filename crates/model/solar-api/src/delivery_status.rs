@@ -1,0 +1,33 @@
+//! `status.delivery` of a Release.
+
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+/// How far the content of a Release has come on its Targets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(default)]
+pub struct DeliveryStatus {
+    /// The id of that content.
+    pub revision: String,
+    /// A hash of the names of the bound Targets.
+    pub bindings: String,
+    /// The number of Targets that run the content, and are healthy.
+    pub installed: i32,
+    /// The other Targets, grouped by their cause. They include unbound Targets that still have the workload.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<DeliveryGroup>,
+}
+
+/// Targets that have not confirmed the content of a Release, for the same cause.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(default)]
+pub struct DeliveryGroup {
+    /// `NotConfirmed`, `NotAccepted`, `Excused`, `Offline`, `Waiting`, `Blocked` or `Failed`. Later versions may add results.
+    pub result: String,
+    /// The cause.
+    pub message: String,
+    /// The number of Targets.
+    pub count: i32,
+    /// The first 20, as `NAMESPACE/NAME`.
+    pub targets: Vec<String>,
+}
