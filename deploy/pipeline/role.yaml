@@ -15,7 +15,7 @@ rules:
   - apiGroups: [solar.opendefense.cloud]
     resources: [components, componentversions, profiles, referencegrants, registries, registrybindings, releasebindings, releases, targets]
     verbs: [get, list, watch, create, update, patch, delete]
-  # These show how far a change has come.
+  # For `plan` and `status`. `apply` also reads the reports before it moves a registry.
   - apiGroups: [solar.opendefense.cloud]
     resources: [releaserevisions, renderartifacts, renderbindings, rendertasks, rolloutchecks, targetreports]
     verbs: [list, watch]
@@ -58,7 +58,7 @@ rules:
   - apiGroups: [solar.opendefense.cloud]
     resources: [components, componentversions, profiles, referencegrants, registries, registrybindings, releasebindings, releases, targets]
     verbs: [list, watch]
-  # These show how far a change has come.
+  # For `plan` and `status`.
   - apiGroups: [solar.opendefense.cloud]
     resources: [releaserevisions, renderartifacts, renderbindings, rendertasks, rolloutchecks, targetreports]
     verbs: [list, watch]

@@ -39,7 +39,10 @@ impl Pipeline {
         for name in targets {
             this.target(name, "running");
         }
-        this.release("web").spec("web", web).merge(0, &format!("{} installed", targets.len())).await;
+        let run = this.release("web").spec("web", web).merge(0, "").await;
+        if !targets.is_empty() {
+            this.expect(&run, 0, &format!("web: succeeded ({} installed)", targets.len())).await;
+        }
         this
     }
 

@@ -23,6 +23,16 @@ const KINDS: [(&str, &str); 9] = [
     ("Target", TARGET),
 ];
 
+/// The resources that the accounts may read for `plan` and `status`.
+const FOR_VIEWS: [&str; 6] = [
+    "releaserevisions",
+    "renderartifacts",
+    "renderbindings",
+    "rendertasks",
+    "rolloutchecks",
+    "targetreports",
+];
+
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
@@ -62,10 +72,12 @@ fn each_account_has_exactly_the_rights_that_its_job_uses() {
         };
         // No controller runs, so the job waits.
         let (granted, mut job) = (granted(account), team.start(&format!("{line} --timeout 100s")));
+        let needed: BTreeSet<_> =
+            granted.iter().filter(|it| !FOR_VIEWS.iter().any(|view| it.ends_with(view))).cloned().collect();
         team.cluster.until("the job has used all rights, or has ended", None, || {
-            used().is_superset(&granted) || job.process.ended().is_some()
+            used().is_superset(&needed) || job.process.ended().is_some()
         });
-        let (unused, missing) = (&granted - &used(), &used() - &granted);
+        let (unused, missing) = (&needed - &used(), &used() - &granted);
         assert!(
             unused.is_empty() && missing.is_empty(),
             "{account} never uses {unused:?}, and lacks {missing:?}: {}",

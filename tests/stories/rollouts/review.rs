@@ -266,9 +266,17 @@ fn wait_follows_every_workload_that_plan_finds() {
                 let followed = git.follow(&run, Duration::from_mins(10)).await.unwrap().render(Format::Json);
                 let objects = serde_json::from_str::<Value>(&followed).unwrap()["objects"].take();
                 for ((release, tally), count) in expected {
-                    let item = objects.as_array().unwrap().iter().find(|it| it["object"] == release);
-                    let found = item.and_then(|it| it["counts"][tally].as_u64());
-                    assert!(found >= Some(count), "commit {number}:\n{planned}\n{followed}");
+                    let mut items = objects
+                        .as_array()
+                        .unwrap()
+                        .iter()
+                        .filter(|it| it["object"] == release || it["object"] == "Targets");
+                    // An unbound workload is in no count once it is gone.
+                    let is_followed = items.any(|it| {
+                        it["counts"][tally].as_u64() >= Some(count)
+                            || tally == "removed" && it["result"] == "succeeded"
+                    });
+                    assert!(is_followed, "commit {number}:\n{planned}\n{followed}");
                 }
             }
         });

@@ -1,4 +1,4 @@
-//! `wait` only succeeds with evidence, and only fails for what the run has changed.
+//! `wait` only succeeds with evidence, and only fails for the objects that it follows.
 
 mod shared;
 
@@ -66,24 +66,35 @@ fn nothing_succeeds_or_fails_before_the_controller_has_seen_the_change() {
             .await;
             git.spec("web", broken(2)).merge(1, "out of memory").await;
             without_controller(git.spec("web", replicas(1)), running, "2 installed").await;
-            without_controller(git.spec("web", ring("c")), running, "1 removed").await;
+            let workloads = |git: &Pipeline| {
+                let report = git.sim.server.get_object("TargetReport", "fleet", "r-1").unwrap();
+                report["spec"]["releases"].as_array().map_or(0, Vec::len)
+            };
+            without_controller(git.spec("web", ring("c")), running, "1 installed").await;
+            assert_eq!(workloads(&git), 0);
             without_controller(git.edit("r-1", &moved_to("c")), running, "1 installed").await;
-            without_controller(git.edit("r-1", &moved_to("r")), running, "1 removed").await;
+            assert_eq!(workloads(&git), 1);
+            without_controller(git.edit("r-1", &moved_to("r")), running, "Targets: succeeded").await;
+            assert_eq!(workloads(&git), 0);
         });
     }
 }
 
 #[test]
-fn a_failure_on_a_target_that_gets_nothing_new_is_a_note() {
+fn an_older_failure_fails_a_commit_that_writes_its_release_or_its_target() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         git.spec("web", json!({ "overrides": [only_in("r", broken(2))] }))
             .merge(1, "failed on fleet/r-1")
             .await;
+        pass(Duration::from_secs(5)).await;
         git.spec("web", json!({ "overrides": [only_in("r", broken(2)), only_in("c", replicas(3))] }));
-        git.merge(0, "unrelated failure on Target fleet/r-1").await;
-        git.spec("r-1", json!({ "userdata": { "floor": 2 } })).merge(0, "No workload is affected").await;
-        git.target("c-2", "running").merge(0, "1 installed").await;
+        git.merge(1, "began before this commit").await;
+        git.spec("r-1", json!({ "userdata": { "floor": 2 } })).merge(1, "began before this commit").await;
+        git.spec("c-1", json!({ "userdata": { "floor": 2 } }))
+            .merge(0, "unrelated failure. On Target fleet/r-1")
+            .await;
+        git.target("c-2", "running").merge(0, "Targets: succeeded").await;
         git.target("r-2", "running").merge(1, "failed on fleet/r-2").await;
         git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 1, "2 installed, 2 failed").await;
         git.expect(&Which::Releases(vec![ObjectName::new("fleet", "wep")]), 2, "does not exist").await;
@@ -91,23 +102,10 @@ fn a_failure_on_a_target_that_gets_nothing_new_is_a_note() {
 }
 
 #[test]
-fn a_failure_on_a_target_that_overrides_the_edited_value_is_a_note() {
-    on_paused_time(|| async {
-        let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
-        git.spec("web", json!({ "overrides": [only_in("c", replicas(7))] })).merge(0, "1 installed").await;
-        label(&git.sim, "c-1", SIMULATE_LABEL, "crashing").await;
-        pass(Duration::from_mins(2)).await;
-        git.spec("web", replicas(2)).merge(0, "unrelated failure on Target fleet/c-1").await;
-        assert_eq!(counts(&git.sim), [7, 2]);
-        git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 1, "fleet/c-1").await;
-    });
-}
-
-#[test]
 fn a_revert_is_judged_on_the_canary_even_if_the_stable_revision_had_left_that_unchanged() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
-        git.spec("web", json!({ "overrides": [only_in("r", replicas(7))] })).merge(0, "1 installed").await;
+        git.spec("web", json!({ "overrides": [only_in("r", replicas(7))] })).merge(0, "2 installed").await;
         git.spec("web", broken(2)).merge(1, "out of memory").await;
         let run = git.spec("web", replicas(1)).merge(0, "installed").await;
         label(&git.sim, "c-1", SIMULATE_LABEL, "crashing").await;
@@ -124,7 +122,7 @@ fn stages_must_be_complete_and_their_exceptions_are_named() {
         label(&git.sim, "r-2", SIMULATE_LABEL, "failing").await;
         let run = git.spec("web", replicas(2)).merge(3, "AwaitingApproval").await;
         command(&git.sim, &["approve"]).await.unwrap();
-        git.expect(&run, 0, "excused on fleet/r-2: maxFailed").await;
+        git.expect(&run, 0, "excused on fleet/r-2: It is within maxFailed").await;
         label(&git.sim, "r-1", SIMULATE_LABEL, "failing").await;
         git.expect(&run, 1, "2 failed").await;
         label(&git.sim, "r-1", SIMULATE_LABEL, "running").await;
@@ -135,14 +133,13 @@ fn stages_must_be_complete_and_their_exceptions_are_named() {
             .merge(3, "fleet/r-2")
             .await;
         command(&git.sim, &["skip", "r-2"]).await.unwrap();
-        git.expect(&run, 0, "excused on fleet/r-2: a skip").await;
+        git.expect(&run, 0, "excused on fleet/r-2: It is skipped").await;
         git.spec("web", stages(json!({}), json!({ "gate": "Rendered" }))).spec("web", replicas(4));
-        git.merge(0, "excused on fleet/r-2: gate: Rendered").await;
+        git.merge(0, "excused on fleet/r-2: Its stage has gate: Rendered").await;
         let run = git.spec("web", broken(5)).merge(1, "BudgetExceeded").await;
         command(&git.sim, &["undo"]).await.unwrap();
         git.expect(&run, 1, "Withdrawn").await;
-        git.expect(&run, 1, "The Target does not have this revision").await;
-        git.target("r-3", "running").merge(0, "1 installed").await;
+        git.target("r-3", "running").merge(0, "Targets: succeeded").await;
     });
 }
 
@@ -152,8 +149,9 @@ fn an_excused_target_that_is_suspended_is_named_with_the_command_that_resumes_it
         let web = stages(json!({}), json!({ "maxSilent": 1 }));
         let mut git = Pipeline::new(&["c-1", "r-1", "r-2"], web).await;
         let suspend = json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: "true" } } });
-        git.edit("r-2", &suspend).merge(0, "No workload").await;
-        let run = git.spec("web", replicas(2)).merge(0, "excused on fleet/r-2: maxSilent").await;
+        git.edit("r-2", &suspend).merge(0, "The Target is suspended").await;
+        let run =
+            git.spec("web", replicas(2)).merge(0, "excused on fleet/r-2: The stages have gone on").await;
         git.expect(&run, 0, "`solar-controller resume fleet/r-2`").await;
     });
 }
@@ -167,9 +165,9 @@ fn silence_only_passes_if_it_is_older_than_the_change() {
         let run = git.spec("web", replicas(2)).apply().await;
         pass(Duration::from_mins(14)).await;
         git.expect(&run, 3, "waiting on fleet/r-1: The Target is silent").await;
-        git.spec("web", replicas(3)).merge(0, "fleet/r-1: The cluster was already silent").await;
+        git.spec("web", replicas(3)).merge(0, "not confirmed on fleet/r-1: The Target is silent").await;
         let suspend = |it: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: it } } });
-        git.edit("c-1", &suspend("true".into())).merge(0, "No workload").await;
+        git.edit("c-1", &suspend("true".into())).merge(0, "The Target is suspended").await;
         git.spec("web", replicas(4)).merge(3, "fleet/c-1: The Target is suspended").await;
         git.edit("c-1", &suspend(Value::Null)).merge(0, "1 installed").await;
     });
@@ -180,7 +178,7 @@ fn a_cluster_that_used_to_report_only_passes_while_another_one_confirms() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         for (target, count, code, said) in
-            [("r-1", 2, 0, "fleet/r-1: The cluster was already silent"), ("c-1", 3, 3, "2 waiting")]
+            [("r-1", 2, 0, "not confirmed on fleet/r-1: The Target is silent"), ("c-1", 3, 3, "2 waiting")]
         {
             label(&git.sim, target, SIMULATE_LABEL, "silent").await;
             git.sim.delete(&format!("{HERE}/targetreports/{target}")).await;
@@ -198,7 +196,7 @@ fn a_removal_needs_a_report_or_an_heir() {
         git.release("kept").spec("kept", json!({ "deletionPolicy": "Keep" })).merge(0, "2 installed").await;
         label(&git.sim, "r-1", SIMULATE_LABEL, "silent").await;
         git.files.remove("api");
-        let run = git.merge(3, "fleet/r-1: The cluster has not removed it yet").await;
+        let run = git.merge(3, "fleet/r-1: Release fleet/api is leaving").await;
         label(&git.sim, "r-1", SIMULATE_LABEL, "running").await;
         git.expect(&run, 0, "2 removed").await;
         git.files.remove("kept");
@@ -250,7 +248,7 @@ fn a_change_is_followed_through_other_kinds() {
         git.merge(1, "reaches no Target").await;
         git.spec("bound", json!({ "targetRef": { "name": "c-1" } })).merge(0, "1 installed").await;
         git.add("Profile", "rest", ring("r")).spec("rest", json!({ "releaseRef": { "name": "api" } }));
-        without_controller(&git, running, "api: succeeded (1 installed)").await;
+        without_controller(&git, running, "api: succeeded (2 installed)").await;
         git.files.insert("charts".into(), registry("fleet", "charts", "push"));
         without_controller(
             git.spec("charts", json!({ "targetPullSecretName": "next" })),
@@ -261,7 +259,7 @@ fn a_change_is_followed_through_other_kinds() {
         git.files.insert("push".into(), secret("fleet", "push", "wrong"));
         git.spec("web", replicas(2)).merge(1, "held").await;
         git.files.insert("push".into(), secret("fleet", "push", "solar-dev"));
-        git.merge(0, "").await;
+        git.merge(0, "2 installed").await;
         git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 0, "2 installed").await;
     });
 }
@@ -305,12 +303,12 @@ fn it_outlasts_outages_and_only_watches_single_namespaces() {
         assert!(
             own.iter().all(|it| &*it.namespace == "fleet" && matches!(it.verb, Verb::List | Verb::Watch))
         );
-        assert_eq!(own.len(), 32, "one list and one watch for each kind");
+        assert_eq!(own.len(), 20, "one list and one watch for each kind");
     });
 }
 
 #[test]
-fn a_team_that_cannot_read_its_targets_gets_the_status_or_the_missing_right() {
+fn a_team_that_cannot_read_its_targets_gets_the_same_answer_except_for_a_prune() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         let from = ["Profile", "ReleaseBinding"]
@@ -327,13 +325,16 @@ fn a_team_that_cannot_read_its_targets_gets_the_status_or_the_missing_right() {
             FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("wait").namespace("fleet"),
         );
         let running = &mut Vec::new();
-        git.release("api").merge(0, "by its status: Targets: 2 current").await;
+        git.release("api").merge(0, "platform/api: succeeded (2 installed)").await;
         git.spec("api", broken(2)).merge(1, "out of memory").await;
-        without_controller(git.spec("api", replicas(3)), running, "2 current").await;
+        without_controller(git.spec("api", replicas(3)), running, "2 installed").await;
+        without_controller(git.spec("api", ring("c")), running, "(1 installed)").await;
+        let report = git.sim.server.get_object("TargetReport", "fleet", "r-1").unwrap();
+        assert_eq!(report["spec"]["releases"].as_array().unwrap().len(), 1, "only web is left");
         git.files.remove("api");
-        let run = git.merge(3, "targets, targetreports in namespace fleet").await;
+        let run = git.merge(3, "targets in namespace fleet").await;
         git.sim.server.set_faults(FaultPlan::new());
-        git.expect(&run, 0, "2 removed").await;
+        git.expect(&run, 0, "1 removed").await;
     });
 }
 
@@ -348,7 +349,7 @@ fn the_commit_of_a_release_that_was_tried_by_hand_is_followed() {
 }
 
 #[test]
-fn a_missing_grant_fails_and_one_for_an_unreadable_team_is_not_confirmed() {
+fn a_missing_grant_fails_until_it_is_added() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         git.release("later").spec("later", ring("none")).merge(0, "no Target is affected").await;
@@ -362,11 +363,25 @@ fn a_missing_grant_fails_and_one_for_an_unreadable_team_is_not_confirmed() {
             .map(|it| json!({ "group": solar_api::GROUP, "kind": it, "namespace": "platform" }));
         let grant = json!({ "from": from, "to": [{ "group": solar_api::GROUP, "kind": "Target" }] });
         git.add("ReferenceGrant", "team", grant).merge(0, "platform/api: succeeded (2 installed)").await;
-        git.sim.server.add_fault(
-            FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("wait").namespace("platform"),
-        );
-        git.files.remove("team");
-        git.merge(3, "Its effect cannot be confirmed").await;
+    });
+}
+
+#[test]
+fn a_fleet_without_agents_is_followed_until_its_charts_are_pushed() {
+    on_paused_time(|| async {
+        let (mut git, running) = (Pipeline::new(&[], json!({})).await, &mut Vec::new());
+        git.target("c-1", "silent")
+            .edit("c-1", &json!({ "metadata": { "labels": { SIMULATE_LABEL: null } } }));
+        git.merge(0, "not confirmed on fleet/c-1").await;
+        let version = |git: &Pipeline| {
+            git.sim.server.get_object("Target", "fleet", "c-1").unwrap()["status"]["chartURL"].take()
+        };
+        let before = version(&git);
+        without_controller(git.spec("web", replicas(2)), running, "web: succeeded (1 not confirmed)").await;
+        assert_ne!(version(&git), before);
+        git.spec("web", json!({ "valuesFromTarget": [{ "from": "userdata.none", "to": "a" }] }))
+            .merge(1, "held")
+            .await;
     });
 }
 

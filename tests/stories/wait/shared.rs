@@ -10,7 +10,7 @@ use test_support::fleet::{broken, replicas};
 use test_support::scene::pass;
 use test_support::{object, on_paused_time};
 
-use super::{TWO, moved_to, ring};
+use super::{TWO, moved_to, only_in, ring};
 use crate::quick::wait::Pipeline;
 
 /// The spec of a ReferenceGrant.
@@ -51,22 +51,21 @@ fn continue_as_bakery(git: &mut Pipeline) {
 }
 
 #[test]
-fn a_changed_target_is_not_confirmed_while_a_team_that_uses_it_is_unreadable() {
+fn a_changed_target_answers_for_the_workloads_of_a_team_that_cannot_be_read() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
-        let grant = grant("Profile", "bakery", "Target");
-        git.sim.server.install(object("ReferenceGrant", "fleet", "team", grant)).unwrap();
+        let platform = (git.set.namespace.clone(), git.files.clone());
+        continue_as_bakery(&mut git);
+        git.spec("api", json!({ "overrides": [only_in("x", broken(2))] })).merge(0, "2 installed").await;
+        (git.set.namespace, git.files) = platform;
         hide(&git, "bakery");
 
-        git.spec("web", replicas(2)).merge(0, "2 installed").await;
-        git.edit("r-1", &moved_to("x")).merge(3, "in namespace bakery").await;
-        git.target("r-2", "running").merge(3, "in namespace bakery").await;
-        git.files.remove("r-2");
+        git.spec("r-1", json!({ "userdata": { "floor": 2 } }))
+            .merge(0, "Targets: succeeded (1 installed)")
+            .await;
+        git.edit("r-1", &moved_to("x")).merge(1, "out of memory").await;
+        git.files.remove("r-1");
         git.merge(0, "uninstalls nothing").await;
-        let run =
-            git.spec("r-1", json!({ "userdata": { "floor": 2 } })).merge(3, "in namespace bakery").await;
-        git.sim.server.set_faults(FaultPlan::new());
-        git.expect(&run, 0, "No workload is affected").await;
     });
 }
 
@@ -110,24 +109,22 @@ fn pull_settings_are_followed_into_the_namespace_of_their_targets() {
             }
             git.add("RegistryBinding", "pull", targets)
                 .spec("pull", json!({ "registryRef": { "name": "ghcr" } }));
-            let mut runs = vec![git.merge(0, "fleet/web: succeeded (1 installed)").await];
+            let mut runs = vec![git.merge(0, "Targets: succeeded (2 installed)").await];
             let other = json!({ "targetPullSecretName": "two" });
-            runs.push(git.spec("ghcr", other).merge(0, "fleet/web: succeeded (1 installed)").await);
+            runs.push(git.spec("ghcr", other).merge(0, "Targets: succeeded (2 installed)").await);
             let expect_doubts = async |git: &Pipeline, runs: &[Which]| {
-                for namespace in ["fleet", "bakery"] {
-                    hide(git, namespace);
-                    for run in runs {
-                        git.expect(run, 3, &format!("in namespace {namespace}")).await;
-                    }
-                    git.sim.server.set_faults(FaultPlan::new());
+                hide(git, "fleet");
+                for run in runs {
+                    git.expect(run, 3, "in namespace fleet").await;
                 }
+                git.sim.server.set_faults(FaultPlan::new());
             };
             expect_doubts(&git, &runs).await;
 
             git.files.remove("pull");
             let run = git.apply().await;
             pass(Duration::from_mins(10)).await;
-            git.expect(&run, 0, "fleet/web: succeeded (1 installed)").await;
+            git.expect(&run, 0, "Targets: succeeded (2 installed)").await;
             expect_doubts(&git, &[run]).await;
         });
     }
@@ -141,87 +138,22 @@ fn a_grant_or_a_label_that_brings_pull_settings_from_another_namespace_is_follow
             git.sim.server.install(object(kind, "platform", name, spec)).unwrap();
         }
         git.add("ReferenceGrant", "pull", grant("RegistryBinding", "platform", "Target"));
-        git.merge(0, "fleet/web: succeeded (1 installed)").await;
-        git.edit("r-1", &moved_to("c")).merge(0, "fleet/web: succeeded (1 installed)").await;
+        git.merge(0, "Targets: succeeded (2 installed)").await;
+        git.edit("r-1", &moved_to("c")).merge(0, "Targets: succeeded (1 installed)").await;
     });
 }
 
 #[test]
-fn a_grant_for_targets_is_not_confirmed_while_one_of_their_teams_is_unreadable() {
-    on_paused_time(|| async {
-        let mut git = with_registry_in_platform().await;
-        git.sim
-            .server
-            .install(object("ReferenceGrant", "fleet", "team", grant("Profile", "bakery", "Target")))
-            .unwrap();
-        hide(&git, "bakery");
-        git.add("ReferenceGrant", "push", grant("Target", "fleet", "Registry"))
-            .merge(3, "in namespace bakery")
-            .await;
-    });
-}
-
-#[test]
-fn a_registry_that_gets_another_hostname_is_followed_to_the_workloads_of_the_old_one() {
-    on_paused_time(|| async {
-        let mut git = Pipeline::new(TWO, json!({})).await;
-        for (kind, name, spec) in pull_settings("GHCR.io/", ring("c")) {
-            git.add(kind, name, spec);
-        }
-        git.merge(0, "fleet/web: succeeded").await;
-        git.spec("apps", json!({ "hostname": "ghcr.example" })).merge(0, "fleet/web: succeeded").await;
-        git.spec("apps", json!({ "hostname": "quay.example" })).merge(0, "No workload is affected").await;
-    });
-}
-
-#[test]
-fn a_grant_for_pull_settings_is_not_confirmed_while_another_team_is_unreadable_unless_it_has_limits() {
-    for (limits, code, said) in [(Value::Null, 3, "in namespace bakery"), (json!({}), 0, "")] {
-        on_paused_time(move || async move {
-            let mut git = Pipeline::new(TWO, json!({})).await;
-            for (kind, name, spec) in pull_settings("ghcr.io", ring("c")) {
-                git.sim.server.install(object(kind, "platform", name, spec)).unwrap();
-            }
-            let team = object("ReferenceGrant", "fleet", "team", grant("Profile", "bakery", "Target"));
-            git.sim.server.install(team).unwrap();
-            hide(&git, "bakery");
-            git.add("ReferenceGrant", "pull", grant("RegistryBinding", "platform", "Target"));
-            git.spec("pull", json!({ "limits": limits })).merge(code, said).await;
-        });
-    }
-}
-
-#[test]
-fn a_grant_that_gives_a_team_the_pull_secret_of_a_registry_is_followed() {
-    on_paused_time(|| async {
-        let mut git = Pipeline::new(TWO, json!({})).await;
-        for (kind, name, spec) in pull_settings("ghcr.io", json!({ "targetSelector": {} })) {
-            git.sim.server.install(object(kind, "platform", name, spec)).unwrap();
-        }
-        let pulls = object("ReferenceGrant", "fleet", "pull", grant("RegistryBinding", "platform", "Target"));
-        git.sim.server.install(pulls).unwrap();
-        continue_as_bakery(&mut git);
-        git.merge(0, "bakery/api: succeeded (2 installed)").await;
-
-        (git.set.namespace, git.files) = ("platform".into(), BTreeMap::new());
-        git.add("ReferenceGrant", "secret", grant("Release", "bakery", "Registry"));
-        let run = git.merge(0, "bakery/api: succeeded (2 installed)").await;
-        hide(&git, "fleet");
-        git.expect(&run, 3, "in namespace fleet").await;
-    });
-}
-
-#[test]
-fn pull_settings_for_another_host_do_not_make_a_broken_workload_count() {
+fn a_change_of_another_kind_follows_the_whole_set() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         git.spec("web", broken(2)).merge(1, "out of memory").await;
+        pass(Duration::from_secs(5)).await;
         for (kind, name, spec) in pull_settings("quay.example", ring("c")) {
             git.sim.server.install(object(kind, "platform", name, spec)).unwrap();
         }
         git.add("ReferenceGrant", "pull", grant("RegistryBinding", "platform", "Target"));
-        git.merge(0, "unrelated failure").await;
-        git.edit("r-1", &moved_to("c")).merge(0, "unrelated failure").await;
+        git.merge(1, "began before this commit").await;
     });
 }
 

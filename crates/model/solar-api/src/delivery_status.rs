@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 /// How far the content of a Release has come on its Targets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
-#[serde(default)]
 pub struct DeliveryStatus {
     /// The id of that content.
     pub revision: String,
@@ -14,13 +13,12 @@ pub struct DeliveryStatus {
     /// The number of Targets that run the content, and are healthy.
     pub installed: i32,
     /// The other Targets, grouped by their cause. They include unbound Targets that still have the workload.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub groups: Vec<DeliveryGroup>,
 }
 
 /// Targets that have not confirmed the content of a Release, for the same cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
-#[serde(default)]
 pub struct DeliveryGroup {
     /// `NotConfirmed`, `NotAccepted`, `Excused`, `Offline`, `Waiting`, `Blocked` or `Failed`. Later versions may add results.
     pub result: String,

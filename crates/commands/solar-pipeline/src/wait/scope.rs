@@ -95,7 +95,7 @@ impl Scope {
                 Some("Release") => drop(scope.releases.insert(name)),
                 Some("Target") => drop(scope.targets.insert(name)),
                 Some("Profile") => {
-                    scope.releases.extend(cache.profiles.get(&name).map(|it| it.release.clone()))
+                    scope.releases.extend(cache.profiles.get(&name).map(|it| it.release.clone()));
                 }
                 Some("ReleaseBinding") => {
                     scope.releases.extend(cache.release_bindings.get(&name).map(|it| it.release.clone()));

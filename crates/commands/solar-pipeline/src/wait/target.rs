@@ -56,7 +56,7 @@ fn facts(view: &View<'_>, target: &CachedTarget, status: &TargetStatus) -> Facts
 fn unsettled(status: &TargetStatus) -> Option<Found> {
     let holding = |is_meant: fn(Need) -> bool| {
         let is_it = |held: &&HeldRelease| HoldReason::of(held).need().is_some_and(is_meant);
-        status.held.iter().find(is_it).map(|it| targets::message_of(it).to_string())
+        status.held.iter().find(is_it).map(targets::message_of)
     };
     if let Some(why) = holding(Need::is_stuck) {
         return Some((Blocked, format!("It is held. {why}")));
