@@ -101,11 +101,11 @@ fn a_new_object_only_has_the_neighbours_rendered_that_may_have_it() {
     let (log, helm) = (repository.outside.path().join("calls"), test_bed::tool("helm").unwrap());
     let script = format!("echo \"$*\" >>{}\nexec {} \"$@\"", log.display(), helm.display());
     let path = with_script(&repository, "helm", &script);
-    // One call shows that a chart only has the same name in another namespace.
-    for (object, code, variable, far, said) in [
+    // A chart is only rendered a second time if it has the very object.
+    for (object, code, variable, near, said) in [
         ("new", 1, 0, 1, "1 created"),
         ("first", 2, 1, 1, "Release fleet/variable also has ConfigMap first"),
-        ("second", 2, 0, 1, "Release fleet/chart-near also has ConfigMap second"),
+        ("second", 2, 0, 2, "Release fleet/chart-near also has ConfigMap second"),
     ] {
         repository.write("web/new.yaml", config_map(object, "text: a"));
         repository.write("../calls", "");
@@ -114,7 +114,7 @@ fn a_new_object_only_has_the_neighbours_rendered_that_may_have_it() {
         let calls = std::fs::read_to_string(&log).unwrap();
         let count = |name: &str| calls.matches(&format!("template --namespace={name} ")).count();
         let counts = ["web", "apart", "variable", "chart-far", "chart-near"].map(count);
-        assert_eq!(counts, [2, 0, variable, far, 2], "{object}");
+        assert_eq!(counts, [2, 0, variable, 1, near], "{object}");
     }
 }
 
