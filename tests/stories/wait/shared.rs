@@ -6,7 +6,7 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultPlan, FaultRule};
 use serde_json::{Value, json};
 use solar_pipeline::wait::Which;
-use test_support::fleet::{broken, replicas};
+use test_support::fleet::broken;
 use test_support::scene::pass;
 use test_support::{object, on_paused_time};
 

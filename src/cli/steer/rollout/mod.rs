@@ -217,7 +217,7 @@ pub async fn execute_with(
         if let Order::Undo { to: Some(to), .. } = &mut order {
             *to = subject.revision(to).await?;
         }
-        let edit = subject.prepare(&order, expected.as_deref(), clock.wall()).await?;
+        let edit = Box::pin(subject.prepare(&order, expected.as_deref(), clock.wall())).await?;
         subject.apply(&edit).await.map_err(|problem| subject.refusal(&problem))?;
         Ok::<_, String>(effect(&edit))
     };
