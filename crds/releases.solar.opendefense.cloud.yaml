@@ -1295,6 +1295,60 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              delivery:
+                description: >-
+                  The result on its Targets, as `wait` reads it. Absent without `spec.rollout` if
+                  none of them has a report.
+                nullable: true
+                properties:
+                  bindings:
+                    description: A hash of the names of the bound Targets.
+                    type: string
+                  groups:
+                    description: >-
+                      The other Targets, grouped by their cause. They include unbound Targets that
+                      still have the workload.
+                    items:
+                      description: Targets that have not confirmed the content of a Release, for the same cause.
+                      properties:
+                        count:
+                          description: The number of Targets.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                        message:
+                          description: The cause.
+                          type: string
+                        result:
+                          description: "`NotConfirmed`, `NotAccepted`, `Excused`, `Offline`, `Waiting`, `Blocked` or `Failed`. Later versions may add results."
+                          type: string
+                        targets:
+                          description: The first 20, as `NAMESPACE/NAME`.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - count
+                      - message
+                      - result
+                      - targets
+                      type: object
+                    type: array
+                  installed:
+                    description: The number of Targets that run the content, and are healthy.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  revision:
+                    description: The id of that content.
+                    type: string
+                required:
+                - bindings
+                - installed
+                - revision
+                type: object
               effectiveUniqueName:
                 description: "`spec.uniqueName`, or else the name of the component."
                 nullable: true
@@ -1784,8 +1838,8 @@ spec:
                         type: string
                       hash:
                         description: >-
-                          A hash of the edits, including those that the rollout has taken along. Once
-                          they are withdrawn, only other edits start a rollout.
+                          A hash of all edits in the rollout, including later ones. After a withdrawal,
+                          only a different hash starts a rollout.
                         type: string
                     required:
                     - content

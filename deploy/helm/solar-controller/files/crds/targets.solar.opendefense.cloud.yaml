@@ -273,11 +273,25 @@ spec:
                   - release
                   type: object
                 type: array
+              leaving:
+                description: >-
+                  The unbound Releases whose workloads are still in its charts, or in its last
+                  report, as `NAMESPACE/NAME`.
+                items:
+                  type: string
+                type: array
               observedGeneration:
                 default: 0
                 description: Generation of the spec that the conditions describe.
                 format: int64
                 type: integer
+              observedInputs:
+                additionalProperties:
+                  type: string
+                description: >-
+                  For each namespace, a hash of the labels, bindings, Registries and grants that
+                  the conditions describe.
+                type: object
               reportRequestTime:
                 description: When a rollout last asked for a new report. An agent answers at once.
                 format: date-time
