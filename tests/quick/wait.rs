@@ -39,10 +39,10 @@ impl Pipeline {
         for name in targets {
             this.target(name, "running");
         }
-        let run = this.release("web").spec("web", web).merge(0, "").await;
-        if !targets.is_empty() {
-            this.expect(&run, 0, &format!("web: succeeded ({} installed)", targets.len())).await;
-        }
+        this.release("web")
+            .spec("web", web)
+            .merge(0, &format!("web: succeeded ({} installed)", targets.len()))
+            .await;
         this
     }
 

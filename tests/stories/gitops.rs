@@ -147,7 +147,7 @@ fn writes(sim: &Simulation) -> Vec<RequestRecord> {
 }
 
 #[test]
-fn new_labels_and_reapplied_manifests_cause_no_writes() {
+fn new_labels_only_cost_one_status_of_the_target_and_reapplied_manifests_nothing() {
     on_paused_time(|| async {
         let sim = ready().await;
         pass(MINUTE).await;
@@ -174,7 +174,10 @@ fn new_labels_and_reapplied_manifests_cause_no_writes() {
             pass(3 * MINUTE).await;
         }
         let written = writes(&sim);
-        assert!(written.is_empty(), "{written:?}");
+        assert!(
+            matches!(&written[..], [it] if &*it.resource == "targets" && &*it.subresource == "status"),
+            "{written:?}"
+        );
         assert!(is_ready(&sim, "one") && sim.tags() == tags, "{}", sim.describe());
         sim.shut_down().await;
     });

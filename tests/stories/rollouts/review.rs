@@ -171,8 +171,10 @@ fn a_misspelt_reference_is_a_warning_and_no_success() {
                 &["Release fleet/wep does not exist: create it, or correct spec.releaseRef"],
             );
             git.merge(1, "Release fleet/wep: failed").await;
-            let run =
-                git.spec("more", json!({ "releaseRef": { "name": "web" } })).merge(0, "1 installed").await;
+            let run = git
+                .spec("more", json!({ "releaseRef": { "name": "web" } }))
+                .merge(0, "web: succeeded (2 installed)")
+                .await;
             let said = git.follow(&run, Duration::from_mins(1)).await.unwrap().render(Format::Text);
             assert!(!said.contains("wep"), "{said}");
         });

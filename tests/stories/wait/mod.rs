@@ -166,6 +166,9 @@ fn silence_only_passes_if_it_is_older_than_the_change() {
         pass(Duration::from_mins(14)).await;
         git.expect(&run, 3, "waiting on fleet/r-1: The Target is silent").await;
         git.spec("web", replicas(3)).merge(0, "not confirmed on fleet/r-1: The Target is silent").await;
+        git.spec("r-1", json!({ "userdata": { "floor": 2 } }))
+            .spec("c-1", json!({ "userdata": { "floor": 2 } }));
+        git.merge(3, "waiting on fleet/r-1").await;
         let suspend = |it: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: it } } });
         git.edit("c-1", &suspend("true".into())).merge(0, "The Target is suspended").await;
         git.spec("web", replicas(4)).merge(3, "fleet/c-1: The Target is suspended").await;
@@ -184,6 +187,35 @@ fn a_cluster_that_used_to_report_only_passes_while_another_one_confirms() {
             git.sim.delete(&format!("{HERE}/targetreports/{target}")).await;
             pass(Duration::from_mins(1)).await;
             git.spec("web", replicas(count)).merge(code, said).await;
+        }
+    });
+}
+
+#[test]
+fn a_cluster_that_fell_silent_after_the_last_edit_of_a_release_does_not_stop_a_prune() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(TWO, json!({})).await;
+        git.release("api").merge(0, "2 installed").await;
+        label(&git.sim, "r-1", SIMULATE_LABEL, "silent").await;
+        pass(Duration::from_mins(20)).await;
+        git.files.remove("api");
+        git.merge(0, "api: succeeded (1 removed, 1 not confirmed)").await;
+    });
+}
+
+#[test]
+fn a_new_selector_is_no_success_before_its_bindings_have_followed() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(TWO, json!({})).await;
+        for (selector, said) in [
+            (ring("c"), "(1 installed)"),
+            (json!({ "targetSelector": { "matchLabels": null } }), "(2 installed)"),
+        ] {
+            let slow = |verb| {
+                FaultRule::new(Fault::Delay(Duration::from_secs(20))).verb(verb).resource("releasebindings")
+            };
+            git.sim.server.set_faults(FaultPlan::new().rule(slow(Verb::Create)).rule(slow(Verb::Delete)));
+            git.spec("web", selector).merge(0, said).await;
         }
     });
 }
@@ -369,10 +401,12 @@ fn a_missing_grant_fails_until_it_is_added() {
 #[test]
 fn a_fleet_without_agents_is_followed_until_its_charts_are_pushed() {
     on_paused_time(|| async {
-        let (mut git, running) = (Pipeline::new(&[], json!({})).await, &mut Vec::new());
+        let (mut git, running) = (Pipeline::new(&["r-1"], json!({})).await, &mut Vec::new());
+        git.files.remove("r-1");
         git.target("c-1", "silent")
             .edit("c-1", &json!({ "metadata": { "labels": { SIMULATE_LABEL: null } } }));
         git.merge(0, "not confirmed on fleet/c-1").await;
+        assert!(release(&git.sim)["status"]["delivery"].is_null());
         let version = |git: &Pipeline| {
             git.sim.server.get_object("Target", "fleet", "c-1").unwrap()["status"]["chartURL"].take()
         };

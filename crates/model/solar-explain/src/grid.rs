@@ -345,6 +345,7 @@ mod tests {
                 contact: Contact::Live,
                 baseline: Default::default(),
                 fresh: None,
+                rank: 0,
                 has_health: true,
                 seen: Seen { checks: Checks::Workloads, ..Seen::default() },
                 report: None,

@@ -145,6 +145,11 @@ impl Board {
         report.items.extend(target::judge(view, &scope.targets).map(|it| ("Targets".to_owned(), it)));
         let others = snapshot.cache.releases.iter().filter(|it| !scope.releases.contains(&it.meta.name));
         report.notes.extend(others.filter_map(|it| release::note(view, it)));
+        // Such an object may be the correction of a failure.
+        let mut changed = subject.objects.keys().filter_map(objects::watched);
+        if changed.any(|it| objects::is_unprocessed(view, &it)) {
+            report = report.in_doubt();
+        }
         add_objects(view, &mut report);
         Ok(report)
     }

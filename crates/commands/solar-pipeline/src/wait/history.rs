@@ -159,7 +159,7 @@ fn choose<'a>(record: &'a Record, git: &Ancestry) -> Result<Vec<&'a Run>, &'stat
 }
 
 fn changes(record: &Record, own: &[&Run]) -> BTreeMap<Key, Followed> {
-    let (mut objects, mut ends) = (BTreeMap::new(), BTreeMap::new());
+    let (mut objects, mut ends, mut reverted) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
     for (run, change) in record.runs.iter().flat_map(|run| run.changes.iter().map(move |it| (run, it))) {
         let (key, now, is_own) = (&change.key, &change.after, own.iter().any(|it| it.number == run.number));
         // A run that finishes the work of the commit may also take it back.
@@ -178,6 +178,8 @@ fn changes(record: &Record, own: &[&Run]) -> BTreeMap<Key, Followed> {
             _ if is_own => WaitState::Done,
             _ if run.progress == Progress::Begun => unfinished(run),
             _ if now == after => WaitState::Done,
+            // A further edit does not bring a reverted change back.
+            _ if reverted.contains(key) => followed.verdict.clone(),
             (None, _) => WaitState::Failed(format!("Its removal is reverted by {by}")),
             _ if now == before => WaitState::Failed(format!("Its change is reverted by {by}")),
             (_, None) => WaitState::Failed(format!("It is pruned by {by}")),
@@ -186,6 +188,11 @@ fn changes(record: &Record, own: &[&Run]) -> BTreeMap<Key, Followed> {
             ),
             _ => WaitState::Done,
         };
+        if is_own || now == after {
+            reverted.remove(key);
+        } else if now == before && run.progress == Progress::Finished && !record.is_by_hand(run) {
+            reverted.insert(key);
+        }
         followed.later = (!is_own).then_some(by);
     }
     objects
@@ -321,6 +328,7 @@ mod tests {
             ("b 1>2, c 2>3 begun", 'b', "not finished commit c"),
             ("b 1>2, c 2>3, d 3>1", 'b', "reverted by commit d"),
             ("b 1>2, c 2>1, d 1>2", 'b', "Done Manifest(\"2\")"),
+            ("b 1>2, c 2>1, d 1>3", 'b', "reverted by commit c"),
             ("b >1, c 1>", 'b', "reverted by commit c"),
             ("b 1>2, c 2>", 'b', "pruned by commit c"),
             ("b 1>, c >2", 'b', "removal is reverted"),

@@ -113,10 +113,13 @@ impl Item {
         self.counts.keys().any(|it| *it >= Tally::Excused)
     }
 
-    /// Counts the Targets of a pruned Release as removed, unless they are counted already. It `had` that many.
-    pub fn count_removed(&mut self, had: usize) {
-        let removed = had.saturating_sub(self.counts.values().sum());
-        self.counts.extend((removed > 0).then_some((Tally::Removed, removed)));
+    /// Returns the result of a pruned Release that `had` so many Targets. Those outside the `groups` have removed it.
+    pub fn of_removal(had: usize, groups: Vec<DeliveryGroup>, new_access: bool) -> Self {
+        let removed = had.saturating_sub(groups.iter().map(|it| size(it.count)).sum());
+        let mut item = Self::of(i32::try_from(removed).unwrap_or(i32::MAX), groups, new_access);
+        let count = item.counts.remove(&Tally::Installed);
+        item.counts.extend(count.map(|it| (Tally::Removed, it)));
+        item
     }
 
     pub fn lines(&self, object: &str) -> Vec<String> {

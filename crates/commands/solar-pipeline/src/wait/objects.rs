@@ -86,6 +86,11 @@ pub(super) fn stored(view: &View<'_>, key: &Key, followed: &Followed) -> WaitSta
     }
 }
 
+/// Returns whether the controller has yet to see the last change of `object`.
+pub(super) fn is_unprocessed(view: &View<'_>, object: &Object) -> bool {
+    view.snapshot.explain(object).is_some_and(|it| it.cause == Cause::Unprocessed && it.path.len() == 1)
+}
+
 /// Returns what a changed object says about itself. Its workloads have results of their own.
 pub(super) fn processed(view: &View<'_>, object: &Object) -> WaitState {
     // A hotfix goes with its object, and nothing in git could take it over.

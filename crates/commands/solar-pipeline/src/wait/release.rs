@@ -9,6 +9,7 @@ use solar_api::conditions::{
     values_valid,
 };
 use solar_core::delivery::reasons::{Need, RolloutReason};
+use solar_core::delivery::result::DeliveryResult;
 use solar_core::naming::object::ObjectName;
 use solar_core::relations::grant;
 use solar_core::release::{CachedRelease, shorthand};
@@ -25,6 +26,7 @@ use super::report::{OLDER, WaitState};
 use super::tables::{Rollout, Stages};
 use super::target;
 use super::view::View;
+use crate::effect::Effect;
 use crate::record::Key;
 
 fn describe(condition: &Condition) -> String {
@@ -123,30 +125,42 @@ fn referrer<'a>(view: &'a View<'_>, release: &ObjectName) -> Option<&'a Key> {
     })
 }
 
-/// Judges `release` by the statuses of the Targets in its own namespace, in those of its bindings, and in `others`.
-fn by_targets<'a>(view: &View<'a>, release: &'a ObjectName, others: impl Iterator<Item = &'a str>) -> Item {
+/// Judges `release` by the statuses of its Targets. If it is pruned, `effect` says which it had.
+fn by_targets(view: &View<'_>, release: &ObjectName, effect: Option<&Effect>) -> Item {
     let bindings = view.cache().release_bindings.by(&IndexKey::Release(release.clone()));
+    let earlier = effect.iter().flat_map(|it| &it.namespaces).map(String::as_str);
     let namespaces: BTreeSet<_> =
-        bindings.map(|it| &*it.target.namespace).chain([&*release.namespace]).chain(others).collect();
+        bindings.map(|it| &*it.target.namespace).chain([&*release.namespace]).chain(earlier).collect();
     if let Some(why) = view.unconfirmed("The change", namespaces.iter().copied()) {
         return WaitState::Waiting(why).into();
     }
-    let results = target::of_release(view, release, &namespaces);
-    Item::of(results.installed, results.groups(usize::MAX), view.subject.has_new_access())
+    let (results, new_access) =
+        (target::of_release(view, release, &namespaces), view.subject.has_new_access());
+    match effect.and_then(|it| it.targets) {
+        Some(had) => Item::of_removal(had, results.groups(usize::MAX), new_access),
+        None => Item::of(results.installed, results.groups(usize::MAX), new_access),
+    }
 }
 
 /// Returns the result on the Targets of `release`.
 fn delivered(view: &View<'_>, release: &CachedRelease, status: &ReleaseStatus) -> Item {
     let name = &release.meta.name;
     match &status.delivery {
-        None if release.rollout.is_none() && status.targets.is_none() => {
-            by_targets(view, name, [].into_iter())
-        }
+        None if release.rollout.is_none() && status.targets.is_none() => by_targets(view, name, None),
         Some(it)
             if view.wanted(release).is_none_or(|wanted| wanted == it.revision)
-                && it.bindings == rollout::hash_of_bindings(view.cache(), name) =>
+                && it.inputs == rollout::delivery_inputs(view.cache(), release) =>
         {
-            Item::of(it.installed, it.groups.clone(), view.subject.has_new_access())
+            let edited =
+                status.changes.as_ref().and_then(|it| it.content.time.clone().max(it.version.time.clone()));
+            let (began, mut groups) = (view.subject.time.or(edited.map(|it| it.0)), it.groups.clone());
+            // A cluster that has fallen silent since may have been cut off by the change.
+            for group in
+                groups.iter_mut().filter(|it| it.since.as_ref().is_some_and(|it| Some(it.0) >= began))
+            {
+                DeliveryResult::Waiting.as_str().clone_into(&mut group.result);
+            }
+            Item::of(it.installed, groups, view.subject.has_new_access())
         }
         _ => WaitState::Waiting(UNPROCESSED.to_owned()).into(),
     }
@@ -205,12 +219,7 @@ fn judge_missing(view: &View<'_>, name: &ObjectName) -> Item {
         ))
         .into();
     }
-    let effect = view.subject.objects.get(&Key::own("Release", name)).map(|it| &it.effect);
-    let mut item = by_targets(view, name, effect.iter().flat_map(|it| &it.namespaces).map(String::as_str));
-    if item.verdict == WaitState::Done || item.has_exceptions() {
-        item.count_removed(effect.and_then(|it| it.targets).unwrap_or_default());
-    }
-    item
+    by_targets(view, name, view.subject.objects.get(&Key::own("Release", name)).map(|it| &it.effect))
 }
 
 /// Returns the result of the Release `name`.

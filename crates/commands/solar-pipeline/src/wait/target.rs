@@ -21,6 +21,7 @@ use super::item::Item;
 use super::objects::UNPROCESSED;
 use super::report::OLDER;
 use super::view::View;
+use crate::record::Key;
 
 type Found = (DeliveryResult, String);
 
@@ -112,7 +113,10 @@ pub(super) fn judge(view: &View<'_>, names: &BTreeSet<ObjectName>) -> Option<Ite
     for target in names.iter().filter_map(|it| view.cache().targets.get(it)).filter(|it| !it.meta.terminating)
     {
         let (name, status) = (&target.meta.name, target.status.get());
-        results.add(name, decide(name, &status, facts(view, target, &status)));
+        let (result, why) = decide(name, &status, facts(view, target, &status));
+        // No other cluster can confirm the edit of this one.
+        let is_written = view.subject.objects.contains_key(&Key::own("Target", name));
+        results.add(name, (if result == Offline && is_written { Waiting } else { result }, why));
         is_any = true;
     }
     is_any.then(|| Item::of(results.installed, results.groups(usize::MAX), view.subject.has_new_access()))

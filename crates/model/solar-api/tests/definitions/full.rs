@@ -413,8 +413,8 @@ fn catalog() -> Vec<Full> {
                     "message": "why", "link": "https://ci.example/1",
                 }],
                 "delivery": {
-                    "revision": "r9", "bindings": "a", "installed": 1,
-                    "groups": [{ "result": "Failed", "message": "why", "count": 1, "targets": ["a/b"] }],
+                    "revision": "r9", "inputs": "a", "installed": 1,
+                    "groups": [{ "result": "Failed", "message": "why", "count": 1, "targets": ["a/b"], "since": "2026-01-02T03:04:05Z" }],
                 },
                 "announced": ["AwaitingCheck"], "suspended": [{ "target": "a/b", "revision": "r9", "behind": true }],
                 "changes": { "content": last_change(), "version": last_change(), "acceptance": last_change() },

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::DeliveryGroup;
 
 use super::{Delivery, State};
@@ -29,7 +31,7 @@ pub enum DeliveryResult {
     NotAccepted,
     /// The stages have gone on without it.
     Excused,
-    /// The cluster was silent before the change.
+    /// The cluster has stopped reporting.
     Offline,
     /// It may still arrive.
     Waiting,
@@ -56,7 +58,8 @@ impl DeliveryResult {
         Self::WORDS.into_iter().find(|(_, word)| *word == group.result).map_or(Self::Waiting, |it| it.0)
     }
 
-    fn as_str(self) -> &'static str {
+    /// Returns its word in a status.
+    pub fn as_str(self) -> &'static str {
         Self::WORDS[self as usize].1
     }
 
@@ -101,6 +104,8 @@ pub struct DeliveryResults<'a> {
     /// The number of Targets that have installed the change.
     pub installed: i32,
     others: BTreeMap<DeliveryResult, BTreeMap<String, Vec<&'a ObjectName>>>,
+    /// When each offline Target fell silent.
+    silences: BTreeMap<&'a ObjectName, Timestamp>,
 }
 
 impl<'a> DeliveryResults<'a> {
@@ -116,6 +121,12 @@ impl<'a> DeliveryResults<'a> {
         causes.entry(why).or_default().push(target);
     }
 
+    /// Adds a `target` that has been silent `since` then.
+    pub fn add_offline(&mut self, target: &'a ObjectName, why: String, since: Timestamp) {
+        self.silences.insert(target, since);
+        self.add(target, (DeliveryResult::Offline, why));
+    }
+
     /// Returns the Targets that have not installed the change, the worst first. A group has at most `named` names.
     pub fn groups(&self, named: usize) -> Vec<DeliveryGroup> {
         let causes =
@@ -125,6 +136,7 @@ impl<'a> DeliveryResults<'a> {
             message: fit_text(why, MAX_NOTE),
             count: i32::try_from(targets.len()).unwrap_or(i32::MAX),
             targets: targets.iter().take(named).map(ToString::to_string).collect(),
+            since: targets.iter().filter_map(|it| self.silences.get(it)).max().copied().map(Time),
         });
         groups.collect()
     }
@@ -166,6 +178,7 @@ mod tests {
                 seen: Seen { is_tried: facts.contains("tried"), ..Seen::default() },
                 report: None,
                 baseline: Baseline::default(),
+                rank: 0,
                 fresh: Some(Fresh { is_edited: facts.contains("edited"), ..Fresh::default() }),
             };
             assert_eq!(DeliveryResult::of(&delivery, "a").0, expected, "{:?} {facts}", delivery.state);

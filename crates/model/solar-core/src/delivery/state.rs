@@ -36,6 +36,8 @@ pub struct Delivery {
     pub baseline: Baseline,
     /// What the Target would read now, if its revision has values per cluster.
     pub fresh: Option<Fresh>,
+    /// The [rank](crate::release::CachedRelease::rank) of the Release by which the Target has decided.
+    pub rank: u32,
 }
 
 /// What the revision of a Target would read from its present labels and userdata.
@@ -503,6 +505,7 @@ mod tests {
                 report: None,
                 baseline: Baseline::default(),
                 fresh: None,
+                rank: 0,
             };
             let report = observed(chart(Installed, 4, 0), release);
             assert_eq!(delivery.with_seen(facts(&report)).has_health, expected);
@@ -688,6 +691,7 @@ mod tests {
                 report: Some(1),
                 baseline: Baseline::default(),
                 fresh: None,
+                rank: 0,
             };
             let found = [Gate::Rendered, Gate::Installed].map(|gate| delivery.before(gate, wanted).is_none());
             assert_eq!((found, delivery.count(Some(wanted))), (passes, count), "{delivery:?} {wanted}");

@@ -152,6 +152,7 @@ mod tests {
                 report: None,
                 baseline: Default::default(),
                 fresh: None,
+                rank: 0,
             };
             delivery.seen.kept_failure = has("broken").then(why);
             let found = WorkloadState::of(&delivery, (!has("unresolved")).then_some("new"), !has("unstaged"));

@@ -28,6 +28,9 @@ impl Triggers for CachedProfile {
             if old.map(seen) != new.map(seen) {
                 add(to, crate::release::RELEASE, &profile.release);
             }
+        } else if cache.counts_targets() && has_changed(old.map(|it| &it.meta), new.map(|it| &it.meta)) {
+            // They note the Profile in `status.delivery`.
+            old.iter().chain(&new).for_each(|it| add(to, crate::release::RELEASE, &it.release));
         }
         // A Profile without its Release may have kept workloads on the Targets that it selects.
         let waiting = cache.targets.by(&IndexKey::AwaitsConfirmation);

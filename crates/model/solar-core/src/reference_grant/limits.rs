@@ -224,6 +224,11 @@ fn foreign_source(limits: &GrantLimits, source: impl FnOnce() -> Option<String>)
 }
 
 impl CachedGrant {
+    /// Returns whether it lets another namespace use the Targets in its own.
+    pub(crate) fn opens_targets(&self) -> bool {
+        self.from.iter().any(|it| self.allows(&it.kind, &it.namespace, "Target"))
+    }
+
     /// Returns the account that installs the workloads.
     pub fn account(&self) -> Option<&str> {
         self.limits.as_ref()?.service_account_name.as_deref()

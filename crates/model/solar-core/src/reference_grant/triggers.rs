@@ -17,26 +17,24 @@ use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
-use crate::store::triggers::{Affected, Triggers, add, has_changed};
+use crate::store::triggers::{Affected, Triggers, add};
 use crate::targets::{TARGET, wake_for_restore};
 
 impl Triggers for CachedGrant {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
-        if has_changed(old.map(|it| &it.meta), new.map(|it| &it.meta))
-            && let Some(namespace) = old.or(new).map(|it| &it.meta.name.namespace)
-        {
-            // They note the grant in `status.observedInputs`.
-            for key in [IndexKey::Namespace(namespace.clone()), IndexKey::Into(namespace.clone())] {
-                cache.targets.by(&key).for_each(|it| add(to, TARGET, &it.meta.name));
-            }
-        }
         if let (Some(old), Some(new)) = (old, new)
-            && (&old.from, &old.to, &old.limits) == (&new.from, &new.to, &new.limits)
+            && (&old.meta.uid, &old.from, &old.to, &old.limits)
+                == (&new.meta.uid, &new.from, &new.to, &new.limits)
         {
             return;
         }
         for grant in old.iter().chain(&new) {
+            if grant.opens_targets() {
+                // They note it in `status.observedInputs`.
+                let targets = cache.targets.by(&IndexKey::Namespace(grant.meta.name.namespace.clone()));
+                targets.for_each(|it| add(to, TARGET, &it.meta.name));
+            }
             for from in grant.from.iter().filter(|from| from.group == solar_api::GROUP) {
                 for object in grant.to.iter().filter(|object| object.group == solar_api::GROUP) {
                     granted(cache, &grant.meta.name.namespace, &from.kind, &from.namespace, &object.kind, to);

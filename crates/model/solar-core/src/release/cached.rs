@@ -63,8 +63,17 @@ pub struct CachedRelease {
     pub max_uninstalls: Option<Box<str>>,
     /// Priority; the highest wins.
     pub priority: i32,
+    /// A hash of the labels and the fields by which a Target chooses between Releases.
+    pub rank: u32,
     /// Status as stored.
     pub status: Packed<api::ReleaseStatus>,
+}
+
+fn rank(release: &api::Release) -> u32 {
+    let spec = &release.spec;
+    let hash =
+        PayloadHash::of(&(&release.metadata.labels, &spec.unique_name, &spec.anti_affinity, spec.priority)).0;
+    u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]])
 }
 
 impl CachedRelease {
@@ -168,6 +177,7 @@ impl From<&api::Release> for CachedRelease {
                 IntOrString::String(text) => fit(text, 32).into(),
             }),
             priority: spec.priority,
+            rank: rank(release),
             status: release.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }

@@ -84,7 +84,7 @@ fn outline(status: &ReleaseStatus) -> ReleaseStatus {
         counts.extend([&mut it.installed, &mut it.installing, &mut it.unknown]);
     }
     if let Some(delivery) = &mut status.delivery {
-        delivery.bindings.clear();
+        delivery.inputs.clear();
         counts.push(&mut delivery.installed);
         for group in &mut delivery.groups {
             group.targets.clear();

@@ -119,11 +119,7 @@ pub fn status(
         effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
     status.changes = Some(changes::of(cache, release, now));
     if let Some(roster) = roster {
-        let edited =
-            status.changes.as_ref().and_then(|it| it.content.time.clone().max(it.version.time.clone()));
-        let began =
-            edited.map_or_else(|| Timestamp::from_second(release.created).unwrap_or_default(), |it| it.0);
-        status.delivery = roster.results(cache, release, status.rollout.as_ref(), began);
+        status.delivery = roster.results(cache, release, status.rollout.as_ref());
     }
     let milestones = milestones::of(cache, release, resolved, [&stored, &status], roster.is_some(), now);
     status.announced.extend(milestones.iter().map(Milestone::entry));

@@ -87,7 +87,7 @@ pub use revision::{
     CHANGE_CAUSE, CachedRevision, KEPT, change_cause, counted_as, find, id_in, id_of_spec, name, objects,
     unused,
 };
-pub use roster::{Roster, hash_of_bindings};
+pub use roster::{Roster, delivery_inputs};
 pub(crate) use stages::Stage;
 pub use stages::{Stages, target_name};
 pub use stored::{durable, has_rollout};

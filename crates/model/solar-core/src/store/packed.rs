@@ -311,8 +311,8 @@ pack_fields! {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
         announced, changes, suspended, summary, delivery
     }
-    api::DeliveryStatus { revision, bindings, installed, groups }
-    api::DeliveryGroup { result, message, count, targets }
+    api::DeliveryStatus { revision, inputs, installed, groups }
+    api::DeliveryGroup { result, message, count, targets, since }
     api::ReleaseSummary { state, progress, workloads, reason, hold }
     api::WorkloadCounts { current, updating, behind, failed, silent, not_confirmed }
     api::ReleaseChanges { content, version, acceptance }

@@ -956,8 +956,14 @@ fn bootstrap_ready_stays_true_while_the_input_is_unchanged() {
     let release = model.releases.get_mut(&name("edge/web")).unwrap();
     release.metadata.generation = Some(9);
     release.spec.priority = 5;
-    model.targets.get_mut(&name(BERLIN)).unwrap().metadata.labels = Some(labels(&[("zone", "a")]));
     assert_eq!(model.plan(BERLIN).steps, [], "no new task, tag or bootstrap");
+    model.targets.get_mut(&name(BERLIN)).unwrap().metadata.labels = Some(labels(&[("zone", "a")]));
+    let [TargetStep::WriteStatus(new)] = &model.plan(BERLIN).steps[..] else {
+        panic!("a label only costs a status")
+    };
+    let old = model.status(BERLIN);
+    assert_ne!(new.observed_inputs, old.observed_inputs);
+    assert_eq!(*new, solar_api::TargetStatus { observed_inputs: new.observed_inputs.clone(), ..old });
 }
 
 #[test]

@@ -549,14 +549,14 @@ fn each_pair_of_kinds_in_a_grant_affects_the_matching_references() {
             "ReleaseBinding",
             "team",
             "Target",
-            &["ReleaseBinding team/hamburg-db", "Target edge/hamburg"],
+            &["ReleaseBinding team/hamburg-db", "Target edge/berlin", "Target edge/hamburg"],
         ),
         (
             "edge",
             "RegistryBinding",
             "platform",
             "Target",
-            &["RegistryBinding platform/rb", "Target edge/berlin"],
+            &["RegistryBinding platform/rb", "Target edge/berlin", "Target edge/hamburg"],
         ),
         ("edge", "RegistryBinding", "team", "Registry", &[]),
     ];

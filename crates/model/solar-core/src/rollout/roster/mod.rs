@@ -17,7 +17,7 @@ use solar_api::{
 use self::edited::Look;
 pub(crate) use self::membership::members;
 use self::membership::{absence, bindings, is_member};
-pub use self::results::hash_of_bindings;
+pub use self::results::delivery_inputs;
 use super::edits::Edits;
 use super::offline::Opening;
 use super::pick::Ticket;

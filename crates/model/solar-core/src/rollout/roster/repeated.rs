@@ -50,6 +50,7 @@ mod tests {
             report: Some(1),
             baseline: Baseline::default(),
             fresh: None,
+            rank: 0,
         };
         let time = Some(Timestamp::UNIX_EPOCH);
         for (new, expected) in [

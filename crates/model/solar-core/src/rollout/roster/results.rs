@@ -3,18 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use solar_api::conditions::{installed, summary};
 use solar_api::{DeliveryStatus, Gate, RolloutPhase, RolloutStatus};
 
 use super::Roster;
 use super::membership::bindings;
 use crate::delivery::result::{DeliveryResult, DeliveryResults, LEAVING, NEVER_REPORTED, UNDER_WAY};
-use crate::delivery::{Contact, Delivery, State};
+use crate::delivery::{Delivery, State};
 use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
+use crate::profile;
 use crate::release::CachedRelease;
+use crate::reporting::condition;
 use crate::rollout::{self, Stages};
 use crate::store::cache::Cache;
-use crate::store::table::IndexKey;
+use crate::store::table::{CachedObject as _, IndexKey};
 use crate::target_report::address;
 use crate::targets::{self, CachedTarget};
 
@@ -27,14 +30,64 @@ fn bound<'a>(cache: &'a Cache, release: &ObjectName) -> BTreeSet<&'a ObjectName>
     cache.release_bindings.by(&IndexKey::Release(release.clone())).map(|it| &it.target).collect()
 }
 
-fn hash_of(targets: &BTreeSet<&ObjectName>) -> String {
+fn hash_of(cache: &Cache, release: &CachedRelease, targets: &BTreeSet<&ObjectName>) -> String {
     let names: Vec<&str> = targets.iter().flat_map(|it| [&*it.namespace, &*it.name]).collect();
-    format!("{:.16}", PayloadHash::of_bytes(names.join(" ").as_bytes()).to_hex())
+    let profiles = cache.profiles.by(&IndexKey::Release(release.meta.name.clone()));
+    // The generation of the Release covers its own Profile.
+    let profiles: Vec<_> =
+        profiles.filter(|it| !it.is_generated()).map(|it| (&it.meta.uid, it.meta.generation)).collect();
+    format!("{:.16}", PayloadHash::of(&(names.join(" "), profiles, release.rank)).to_hex())
 }
 
-/// Returns `status.delivery.bindings` for the present bindings of `release`.
-pub fn hash_of_bindings(cache: &Cache, release: &ObjectName) -> String {
-    hash_of(&bound(cache, release))
+/// Returns `status.delivery.inputs` for `release` as it is in `cache`.
+pub fn delivery_inputs(cache: &Cache, release: &CachedRelease) -> String {
+    hash_of(cache, release, &bound(cache, &release.meta.name))
+}
+
+/// Returns the Targets that the Profiles of `release` have yet to bind or to unbind.
+fn rebinding<'a>(
+    cache: &'a Cache,
+    release: &ObjectName,
+    bound: &BTreeSet<&ObjectName>,
+) -> Vec<&'a ObjectName> {
+    let mut found = Vec::new();
+    for profile in cache.profiles.by(&IndexKey::Release(release.clone())) {
+        let is_stuck = condition::find(&profile.conditions(), summary::READY).is_some_and(|it| {
+            it.status == "False" && it.observed_generation == Some(profile.meta.generation)
+        });
+        if is_stuck || profile.meta.terminating {
+            continue;
+        }
+        let owned = cache.release_bindings.by(&IndexKey::Profile(profile.meta.name.clone()));
+        let owned: BTreeSet<_> = owned.map(|it| &it.target).collect();
+        for namespace in profile::scope(cache, &release.namespace) {
+            for target in cache.targets.by(&IndexKey::Namespace(namespace)).filter(|it| !it.meta.terminating)
+            {
+                let name = &target.meta.name;
+                let is_due = if profile::selects(profile, Some(target)) {
+                    !bound.contains(name)
+                } else {
+                    owned.contains(name)
+                };
+                found.extend(is_due.then_some(name));
+            }
+        }
+    }
+    found
+}
+
+/// Returns since when the cluster of `target` has been silent, unless the Target is also suspended.
+fn silent_since(target: &CachedTarget, delivery: Option<&Delivery>) -> Option<Timestamp> {
+    match delivery {
+        _ if target.suspended => None,
+        Some(delivery) => delivery.since.filter(|_| delivery.contact.has_stopped()),
+        None => {
+            let conditions = target.conditions();
+            let silence =
+                condition::find(&conditions, installed::TYPE).filter(|it| it.reason == installed::SILENT);
+            Some(silence?.last_transition_time.0)
+        }
+    }
 }
 
 /// The facts about a Target that has not installed a revision, although its rollout is complete.
@@ -88,7 +141,7 @@ fn of_delivery(cache: &Cache, target: &CachedTarget, delivery: &Delivery, wanted
 }
 
 impl Roster {
-    /// Returns `status.delivery`. `began` is the time of the last change of `release`.
+    /// Returns `status.delivery`.
     ///
     /// Without stages and reports, a Release hears nothing from its Targets, and this returns `None`.
     pub(crate) fn results(
@@ -96,13 +149,12 @@ impl Roster {
         cache: &Cache,
         release: &CachedRelease,
         state: Option<&RolloutStatus>,
-        began: Timestamp,
     ) -> Option<DeliveryStatus> {
         let wanted =
             self.basis.content.as_deref().filter(|_| self.basis.has_rollout || self.reports.0 > 0)?;
         let (name, bound) = (&release.meta.name, bound(cache, &release.meta.name));
         let mut found: BTreeMap<_, _> =
-            bound.iter().map(|it| (*it, self.result(cache, name, it, wanted))).collect();
+            bound.iter().map(|it| (*it, self.result(cache, release, it, wanted))).collect();
         let stages = release.rollout.as_ref().and_then(|it| it.stages.as_ref().ok());
         if let Some((stages, state)) = stages.zip(state.filter(|it| it.phase == RolloutPhase::Complete)) {
             self.excuse(cache, stages, state, &mut found);
@@ -113,31 +165,35 @@ impl Roster {
         for target in departed.chain(leaving) {
             found.entry(target).or_insert_with(|| (DeliveryResult::Waiting, LEAVING.to_owned()));
         }
+        for target in rebinding(cache, name, &bound) {
+            found.insert(target, (DeliveryResult::Waiting, UNDER_WAY.to_owned()));
+        }
         let mut results = DeliveryResults::default();
         for (target, (result, why)) in found {
-            let was_silent = || {
-                cache
-                    .targets
-                    .get(target)
-                    .is_some_and(|it| !it.suspended && Contact::of(cache, it, began).has_stopped())
-            };
-            let is_offline = result == DeliveryResult::Waiting && was_silent();
-            results.add(target, (if is_offline { DeliveryResult::Offline } else { result }, why));
+            let delivery = || self.entries.get(target).and_then(|it| it.delivery.as_ref());
+            let waiting = cache.targets.get(target).filter(|_| result == DeliveryResult::Waiting);
+            match waiting.and_then(|it| silent_since(it, delivery())) {
+                Some(since) => results.add_offline(target, why, since),
+                None => results.add(target, (result, why)),
+            }
         }
         Some(DeliveryStatus {
             revision: wanted.to_owned(),
-            bindings: hash_of(&bound),
+            inputs: hash_of(cache, release, &bound),
             installed: results.installed,
             groups: results.groups(MAX_NAMED),
         })
     }
 
     /// Returns the result on a Target with a binding.
-    fn result(&self, cache: &Cache, release: &ObjectName, name: &ObjectName, wanted: &str) -> Found {
+    fn result(&self, cache: &Cache, release: &CachedRelease, name: &ObjectName, wanted: &str) -> Found {
         let entry = self.entries.get(name);
         match cache.targets.get(name).zip(entry.and_then(|it| it.delivery.as_ref())) {
             Some((target, _)) if target.meta.terminating => {
                 (DeliveryResult::NotAccepted, "The Target is being deleted".to_owned())
+            }
+            Some((_, delivery)) if delivery.rank != release.rank => {
+                (DeliveryResult::Waiting, UNDER_WAY.to_owned())
             }
             Some((target, delivery)) => of_delivery(cache, target, delivery, wanted),
             None if entry.is_some_and(|it| it.count.is_some() && !it.has_report)
@@ -147,7 +203,10 @@ impl Roster {
             }
             None => {
                 let is_member = entry.is_some_and(|it| it.count.is_some());
-                match bindings(cache, release, name).find_map(targets::refusal).filter(|_| !is_member) {
+                match bindings(cache, &release.meta.name, name)
+                    .find_map(targets::refusal)
+                    .filter(|_| !is_member)
+                {
                     Some(why) => (DeliveryResult::NotAccepted, why),
                     None => (DeliveryResult::Waiting, UNDER_WAY.to_owned()),
                 }

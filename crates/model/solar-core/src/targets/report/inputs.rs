@@ -9,6 +9,7 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::Meta;
 use crate::profile::{self, BindingStep};
 use crate::registry_binding;
+use crate::relations::grant;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::targets::base::cached::CachedTarget;
@@ -27,8 +28,10 @@ pub fn inputs(cache: &Cache, target: &CachedTarget, had_reported: bool) -> BTree
     let registries = pulls.iter().map(|it| &it.registry).chain([&target.registry]);
     let mut objects: Vec<&Meta> = registries.filter_map(|it| Some(&cache.registries.get(it)?.meta)).collect();
     objects.extend(pulls.iter().map(|it| &it.meta));
-    for namespace in [&name.namespace, &target.registry.namespace] {
-        objects.extend(cache.grants.by(&IndexKey::Namespace(namespace.clone())).map(|it| &it.meta));
+    let grants = cache.grants.by(&IndexKey::Namespace(name.namespace.clone()));
+    objects.extend(grants.filter(|it| it.opens_targets()).map(|it| &it.meta));
+    if !grant::allowed(cache, "Target", &name.namespace, "Registry", &target.registry.namespace) {
+        parts.entry(&target.registry.namespace).or_default().push("not granted".to_owned());
     }
     for meta in objects {
         parts.entry(&meta.name.namespace).or_default().push(format!("{} {}", meta.uid, meta.generation));

@@ -194,6 +194,7 @@ impl<'a> Comparison<'a> {
             report: view.cache.reports.get(view.name()).map(|report| report.version),
             baseline: self.releases.baselines.get(release).cloned().unwrap_or_default(),
             fresh: None,
+            rank: view.cache.releases.get(release).map_or(0, |it| it.rank),
         };
         let mut deliveries = BTreeMap::new();
         for bound in &self.releases.accepted {

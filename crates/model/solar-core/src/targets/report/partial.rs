@@ -57,6 +57,7 @@ pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) 
             seen: Seen::default(),
             report: report.map(|it| it.version),
             baseline: Baseline::default(),
+            rank: 0,
             fresh: status
                 .edited
                 .contains(&release.to_string())
