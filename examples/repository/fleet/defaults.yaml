@@ -1,4 +1,4 @@
-# For all Releases in this folder and below. A Release's own field wins, and null opts out.
+# For all Releases in this folder and below. A Release's own field wins, helm.keep adds, and null opts out.
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: ReleaseDefaults
 spec:

@@ -30,7 +30,7 @@ fn with_defaults() -> Option<Repository> {
 }
 
 #[test]
-fn the_nearest_file_in_the_checkout_counts_whatever_is_named() {
+fn all_files_above_a_release_in_the_checkout_count_whatever_is_named() {
     let Some(repository) = Repository::new() else { return };
     published(&repository, "fleet/team/web.yaml", json!({}));
     repository.defaults("..", &json!({ "priority": 1 }));
@@ -41,7 +41,7 @@ fn the_nearest_file_in_the_checkout_counts_whatever_is_named() {
     repository.write("fleet/team/defaults.yaml", "replicas: 2");
     assert_eq!(alone()["priority"], 2);
     repository.defaults("fleet", &json!({ "priority": 3 }));
-    assert_eq!([&alone()["priority"], &alone()["maxUninstalls"]], [&json!(3), &Value::Null]);
+    assert_eq!([&alone()["priority"], &alone()["maxUninstalls"]], [&json!(3), &json!(2)]);
     assert_eq!(spec(build(&repository, "-R -f .").lacks("ReleaseDefaults")), alone());
 
     repository.write("fleet/kustomization.yaml", "resources: [team/web.yaml]");
@@ -88,6 +88,20 @@ fn a_release_that_loses_its_defaults_is_a_bypass() {
 }
 
 #[test]
+fn a_nested_file_and_an_own_list_of_kinds_lose_nothing_unless_they_opt_out() {
+    let Some(repository) = selecting(&json!({})) else { return };
+    repository.defaults("fleet", &json!({ "helm": { "timeout": "9m" } }));
+    name(&repository, "web", json!({ "helm": { "keep": ["Secret"] } }));
+    plan(&repository, "--fail-on bypass").is(0, &[]).lacks("warning");
+    let built = spec(&build(&repository, "-f fleet/web.yaml"));
+    assert_eq!(built["helm"], json!({ "timeout": "9m", "keep": ["Secret", "Namespace"] }));
+    assert_eq!([&built["defaults"], &built["rollout"]["stages"][0]["name"]], ["Safe", "first"]);
+
+    repository.defaults("fleet", &json!({ "defaults": null, "helm": { "keep": null } }));
+    plan(&repository, "--fail-on bypass").is(1, &["loses `Safe`", "no longer keeps Namespace"]);
+}
+
+#[test]
 fn a_single_stage_in_place_of_the_canary_is_a_bypass() {
     let Some(repository) = with_defaults() else { return };
     name(&repository, "web", json!({ "rollout": { "stages": [{ "name": "all" }] } }));
@@ -120,17 +134,23 @@ fn a_plan_names_each_release_that_a_freeze_does_not_stop() {
     repository.replace("fleet/plain.yaml", r#""spec":{"#, r#""spec":{"rollout":null,"#);
     repository
         .write("fleet/team/own.yaml", release("own", json!({ "chart": { "url": "file://../../app" } })));
-    repository.defaults("fleet/team", &json!({ "rollout": stages() }));
+    repository.defaults("fleet/team", &json!({ "rollout": { "paused": false } }));
+    let chart = json!({ "chart": { "url": "file://../../app" } });
+    repository.write("fleet/slow/slow.yaml", release("slow", chart));
+    repository.defaults("fleet/slow", &json!({ "rollout": stages() }));
     repository.replace("defaults.yaml", r#""rollout":{"#, r#""rollout":{"paused":true,"#);
     repository.commit("Freeze");
     repository.replace("app/map.yaml", "text: a", "text: b");
     let parts = [
         "Release fix, because it sets rollout.paused itself",
         "Release plain, because it has no stages",
-        "Release own, because it takes its defaults from fleet/team/defaults.yaml",
+        "Release own, because fleet/team/defaults.yaml opts out",
         "Release fleet/web was already paused",
     ];
-    plan(&repository, "").is(1, &parts).lacks("does not stop Release web");
+    plan(&repository, "")
+        .is(1, &parts)
+        .lacks("does not stop Release web")
+        .lacks("does not stop Release slow");
     repository.replace("defaults.yaml", r#""paused":true,"#, "");
     plan(&repository, "").is(1, &["Release fleet/web is no longer paused"]).lacks("freeze");
 }

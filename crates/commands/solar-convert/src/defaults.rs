@@ -1,10 +1,10 @@
-//! The file of defaults that applies to the output.
+//! The files of defaults that apply to the output.
 
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use serde_json::Value;
-use solar_build::defaults::{FILE, KIND};
+use solar_build::defaults::{FILE, KIND, combine};
 use solar_input::documents;
 
 use crate::application::Application;
@@ -15,7 +15,7 @@ use crate::{Disk, Options};
 
 #[derive(Debug, Default)]
 pub(crate) struct Defaults {
-    /// Its path, as seen from the working directory.
+    /// Their paths, as seen from the working directory.
     pub file: String,
     /// Null if no file applies.
     pub spec: Value,
@@ -24,20 +24,23 @@ pub(crate) struct Defaults {
 }
 
 impl Defaults {
-    /// Returns the nearest file, as `build` finds it. That also names the faults in it.
+    /// Returns the defaults of all files, as `build` merges them. That also names the faults in them.
     pub fn find(options: &Options, disk: &dyn Disk) -> Self {
         let read = |folder: &Path| {
             let file = folder.join(FILE);
             let found = documents(&disk.text(&file)?).ok()?.into_iter().find(|it| it["kind"] == KIND);
             Some((relative(&options.directory, &file), found?["spec"].take()))
         };
+        let mut found = Vec::new();
         for folder in options.output.join("releases").ancestors() {
-            if let Some((file, spec)) = read(folder) {
-                return Self { file, spec, ..Self::default() };
-            }
+            found.extend(read(folder));
             if disk.list(folder).unwrap_or_default().iter().any(|it| it.0 == ".git") {
                 break;
             }
+        }
+        if !found.is_empty() {
+            let (files, specs): (Vec<_>, Vec<_>) = found.into_iter().rev().unzip();
+            return Self { file: files.join(" with "), spec: combine(&specs), ..Self::default() };
         }
         let above = options.output.parent().filter(|it| it.starts_with(&options.directory));
         let folders = above

@@ -1,4 +1,4 @@
-# Defaults for the Releases in this folder and below. A Release's own field wins, and `null` opts out.
+# Defaults for the Releases in this folder and below. A Release's own field wins, `helm.keep` adds, and `null` opts out.
 # `build`, `plan` and `apply` merge this file into each Release.
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: ReleaseDefaults

@@ -335,7 +335,7 @@ fn wanted_files(
     });
     let has_releases = contents.release.as_ref().map(|it| {
         format!(
-            "it could change the Releases or hide the defaults in {}. See `solar-controller docs applications#defaults`",
+            "it could change the Releases or the defaults in {}. See `solar-controller docs applications#defaults`",
             it.display()
         )
     });

@@ -16,21 +16,21 @@ pub(super) fn describe(before: &Installations, after: &Installations, report: &m
     for (name, new) in &after.releases {
         let old = before.releases.get(name);
         let loss = old.and_then(|old| old.annotations().get(ANNOTATION).zip(lost(&old.spec, &new.spec)));
-        if let Some((file, what)) = loss {
+        if let Some((files, what)) = loss {
             report.likely.push(FailOn::Bypass);
             report.warnings.push(escape::line(&format!(
-                "Release {name} loses {what}. Its defaults came from {file}: check that it still lies below that file, and does \
-                 not opt out or replace the stages by mistake"
+                "Release {name} loses {what}. Its defaults came from {files}: check that they still apply, and that \
+                 nothing opts out or replaces the stages by mistake"
             )));
         }
         if let Some(old) = old
-            && let Some(file) = old.annotations().get(ANNOTATION).or(new.annotations().get(ANNOTATION))
+            && let Some(files) = old.annotations().get(ANNOTATION).or(new.annotations().get(ANNOTATION))
             && let Some(kinds) = no_longer_kept(&old.spec, &new.spec)
         {
             report.likely.push(FailOn::Bypass);
             report.warnings.push(escape::line(&format!(
-                "Release {name} no longer keeps {kinds}, so Helm may delete such objects. Its own helm.keep replaces the \
-                 whole list in {file}: name all kinds that it should keep"
+                "Release {name} no longer keeps {kinds}, so Helm may delete such objects. Check helm.keep in its \
+                 manifest and in {files}"
             )));
         }
         describe_pause(name, (old.map(|it| &**it), new), before.is_assumed, report);

@@ -1,14 +1,14 @@
-//! Recognizes and checks a file of defaults, and merges it into a Release.
+//! Recognizes and checks a file of defaults.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use solar_api::{JsonObject, ReleaseSpec};
 use solar_core::rollout::Stages;
 
 use super::{FILE, KIND};
 use crate::check;
 
-/// The fields of the spec that only make sense for one Release.
-const FORBIDDEN: [&str; 17] = [
+/// The fields of the spec that only make sense for one Release, and so cannot have a default.
+pub const OWN_FIELDS: [&str; 17] = [
     "antiAffinity",
     "chart",
     "componentVersionRef",
@@ -50,9 +50,12 @@ fn keys(value: &Value) -> impl Iterator<Item = &str> {
     value.as_object().into_iter().flat_map(JsonObject::keys).map(String::as_str)
 }
 
-/// The checked `spec` of a file of defaults.
+/// A checked file of defaults.
 #[derive(Debug)]
-pub(super) struct Defaults(JsonObject);
+pub(super) struct Defaults {
+    /// It keeps each null, which opts out of an outer file.
+    pub spec: Value,
+}
 
 impl Defaults {
     /// Reads the `text` of a file named [`FILE`]. Returns `None` if it belongs to another tool.
@@ -83,37 +86,29 @@ impl Defaults {
         if let Some(key) = keys(&document["metadata"]).find(|it| *it != "name") {
             return Err(format!("metadata.{key} cannot have a default: set it in each Release"));
         }
-        let mut spec = document["spec"].clone();
+        let spec = document["spec"].clone();
         let is_set = |field: &&str| spec.pointer(&format!("/{}", field.replace('.', "/"))).is_some();
-        if let Some(field) = FORBIDDEN.into_iter().find(is_set) {
+        if let Some(field) = OWN_FIELDS.into_iter().find(is_set) {
             return Err(format!("spec.{field} cannot have a default: set it in each Release"));
         }
         if let Some(field) = check::unknown_in_spec("Release", &spec) {
             return Err(format!("the field spec{field} is unknown"));
         }
-        solar_input::drop_nulls(&mut spec);
-        // Passed on, `false` would end the pauses of `rollout pause`.
-        if let Some(rollout) = spec.get_mut("rollout").and_then(Value::as_object_mut) {
-            rollout.retain(|key, value| key != "paused" || *value != false);
+        let mut bare = spec.clone();
+        solar_input::drop_nulls(&mut bare);
+        match bare {
+            Value::Null => {}
+            Value::Object(_) => check_types(&bare)?,
+            _ => return Err("spec must be a map, such as `defaults: Safe`".to_owned()),
         }
-        match spec {
-            Value::Null => Ok(Self(JsonObject::new())),
-            Value::Object(fields) => check_types(&json!(fields)).map(|()| Self(fields)),
-            _ => Err("spec must be a map, such as `defaults: Safe`".to_owned()),
-        }
+        Ok(Self { spec })
     }
 
-    /// Returns whether it pauses the rollouts of its Releases.
-    pub fn is_freeze(&self) -> bool {
-        self.0.get("rollout").is_some_and(|it| it["paused"] == true)
-    }
-
-    /// Fills in the `spec` of a Release. A pause alone gives it no `rollout`, because the thaw would take that away again.
-    pub fn merge_into(&self, spec: &mut JsonObject) {
-        let had_rollout = spec.contains_key("rollout");
-        merge(spec, &self.0);
-        if !had_rollout && spec.get("rollout").is_some_and(|it| keys(it).all(|key| key == "paused")) {
-            spec.remove("rollout");
+    /// Returns whether it pauses the rollouts of its Releases, or `None` if it leaves that to the outer files.
+    pub fn pauses(&self) -> Option<bool> {
+        match self.spec.get("rollout")? {
+            Value::Null => Some(false),
+            rollout => Some(*rollout.get("paused")? == true),
         }
     }
 }
@@ -128,48 +123,11 @@ fn check_types(spec: &Value) -> Result<(), String> {
     spec.rollout.as_ref().map(Stages::parse).transpose().map(drop)
 }
 
-/// An `own` field wins, maps merge, and a null removes the field.
-fn merge(own: &mut JsonObject, defaults: &JsonObject) {
-    for (key, default) in defaults {
-        match (own.get_mut(key), default) {
-            (None, _) => drop(own.insert(key.clone(), default.clone())),
-            (Some(Value::Null), _) => drop(own.remove(key)),
-            (Some(Value::Object(own)), Value::Object(defaults)) => merge(own, defaults),
-            (Some(_), _) => {}
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     const HEAD: &str = "apiVersion: solar.opendefense.cloud/v1alpha1\nkind: ReleaseDefaults\n";
-
-    fn yaml(fields: &str) -> JsonObject {
-        solar_input::documents(&format!("{{{fields}}}")).unwrap()[0].as_object().unwrap().clone()
-    }
-
-    #[test]
-    fn an_own_field_wins_maps_merge_lists_are_replaced_and_null_opts_out() {
-        let staged = "rollout: {undoAfter: 5m, stages: [{name: a}]}";
-        for (defaults, own, expected) in [
-            ("defaults: Safe, priority: 1", "priority: 2", "defaults: Safe, priority: 2"),
-            (staged, "rollout: {stages: [{name: b}]}", "rollout: {undoAfter: 5m, stages: [{name: b}]}"),
-            (staged, "rollout: {undoAfter: null}", "rollout: {stages: [{name: a}]}"),
-            (staged, "rollout: null, values: {a: null}", "values: {a: null}"),
-            ("helm: {keep: [Namespace]}", "helm: {keep: []}", "helm: {keep: []}"),
-            ("defaults: null", "", ""),
-            ("rollout: {paused: true}", "", ""),
-            ("rollout: {paused: true}", "rollout: {}", "rollout: {paused: true}"),
-            ("rollout: {paused: true}", "rollout: {paused: false}", "rollout: {paused: false}"),
-            ("rollout: {paused: false, undoAfter: 5m}", "", "rollout: {undoAfter: 5m}"),
-        ] {
-            let mut spec = yaml(own);
-            Defaults::parse(&format!("{HEAD}spec: {{{defaults}}}")).unwrap().unwrap().merge_into(&mut spec);
-            assert_eq!(spec, yaml(expected), "{defaults} + {own}");
-        }
-    }
 
     #[test]
     fn a_fault_names_its_field() {

@@ -1,6 +1,7 @@
-//! Finds the file of defaults for each Release: the nearest one in its folder or above.
+//! Finds the files of defaults for each Release: those in its folder and above.
 
 mod file;
+mod layers;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -12,7 +13,9 @@ use solar_api::ReleaseSpec;
 use solar_process::git;
 
 use self::file::Defaults;
+pub use self::file::OWN_FIELDS;
 pub(crate) use self::file::has_kind;
+pub use self::layers::combine;
 use crate::check::is_release;
 use crate::objects;
 use crate::release::Origin;
@@ -24,8 +27,10 @@ use crate::sources::{self, Source};
 pub const FILE: &str = "defaults.yaml";
 /// The kind in that file. No cluster knows it.
 pub const KIND: &str = "ReleaseDefaults";
-/// Names the file that was merged into a Release. Such a Release is not merged again, which would undo each `null`.
+/// Names the files that were merged into a Release, the outermost first. Such a Release is not merged again, which would undo each `null`.
 pub const ANNOTATION: &str = "solar.opendefense.cloud/source-defaults";
+/// Stands between the files in [`ANNOTATION`].
+pub const SEPARATOR: &str = ", ";
 
 /// Returns the protections that `old` has and `new` lacks.
 pub fn lost(old: &ReleaseSpec, new: &ReleaseSpec) -> Option<String> {
@@ -171,23 +176,27 @@ impl<'a> Finder<'a> {
             return Some(object);
         }
         let above = self.above(&origin.folder);
-        let Some(nearest) = above.first() else { return Some(object) };
+        if above.is_empty() {
+            return Some(object);
+        }
         let metadata = &object["metadata"];
         // The output of `kubectl get` has the annotation, too, but is a source again once it is committed.
         let is_merged = metadata["annotations"][ANNOTATION].is_string() && metadata["uid"].is_null();
         let can_be_marked = metadata.is_object()
             && (metadata["annotations"].is_object() || metadata["annotations"].is_null());
-        if let Some(spec) = object.get_mut("spec").and_then(Value::as_object_mut).filter(|_| !is_merged) {
-            nearest.defaults.merge_into(spec);
+        if let Some(spec) = object.get_mut("spec").filter(|it| it.is_object() && !is_merged) {
+            layers::fill(spec, &combine(above.iter().rev().map(|it| &it.defaults.spec)));
             if can_be_marked {
-                object["metadata"]["annotations"][ANNOTATION] = nearest.name.as_str().into();
+                let names: Vec<_> = above.iter().rev().map(|it| it.name.as_str()).collect();
+                object["metadata"]["annotations"][ANNOTATION] = names.join(SEPARATOR).into();
             }
         }
-        let freeze = above.iter().find(|it| it.defaults.is_freeze());
+        let freeze = above.iter().find(|it| it.defaults.pauses() == Some(true));
         if let Some(freeze) = freeze.filter(|_| object["spec"]["rollout"]["paused"] != true) {
+            let deciding = above.iter().find(|it| it.defaults.pauses().is_some()).unwrap_or(freeze);
             let why = match &object["spec"]["rollout"] {
                 _ if is_merged => "it was built before".to_owned(),
-                _ if !nearest.defaults.is_freeze() => format!("it takes its defaults from {}", nearest.name),
+                _ if deciding.name != freeze.name => format!("{} opts out", deciding.name),
                 Value::Null => "it has no stages".to_owned(),
                 _ => "it sets rollout.paused itself".to_owned(),
             };

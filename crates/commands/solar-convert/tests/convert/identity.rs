@@ -172,7 +172,7 @@ fn each_release_without_the_canary_is_named_with_the_cause() {
 }
 
 #[test]
-fn the_nearest_file_of_defaults_keeps_its_stages() {
+fn the_files_of_defaults_keep_their_stages() {
     let stages = "defaults: Safe, deletionPolicy: Delete, rollout: {stages: [{name: a, targetSelector: {matchLabels: {ring: one}}}]}";
     let [staged, unstaged] =
         [stages, "rollout: {undoAfter: 5m}"].map(|it| format!("kind: ReleaseDefaults\nspec: {{{it}}}"));
@@ -180,7 +180,12 @@ fn the_nearest_file_of_defaults_keeps_its_stages() {
     for (files, applies, has_own_stage) in [
         (vec![("fleet/defaults.yaml", &*staged)], "fleet/defaults.yaml", false),
         (vec![("defaults.yaml", &staged), ("fleet/defaults.yaml", "replicas: 1")], "defaults.yaml", false),
-        (vec![("defaults.yaml", &staged), ("fleet/defaults.yaml", &unstaged)], "fleet/defaults.yaml", true),
+        (
+            vec![("defaults.yaml", &staged), ("fleet/defaults.yaml", &unstaged)],
+            "defaults.yaml with fleet/defaults.yaml",
+            false,
+        ),
+        (vec![("fleet/defaults.yaml", &unstaged)], "fleet/defaults.yaml", true),
         (vec![("defaults.yaml", &staged), ("fleet/.git", "")], "", true),
         (vec![("other/defaults.yaml", &staged)], "", true),
     ] {

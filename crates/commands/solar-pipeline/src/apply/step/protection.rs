@@ -13,12 +13,14 @@ fn specs(releases: [&Value; 2]) -> Option<(ReleaseSpec, ReleaseSpec)> {
     old.zip(new)
 }
 
-/// Fails if the stored Release `object` would lose its stages or `Safe`, because no file of defaults reaches its manifest `git`.
+/// Fails if the stored Release `object` would lose its stages or `Safe`, because fewer files of defaults reach its manifest `git`.
 /// An emptied, deleted or moved file, or `-f -`, would otherwise remove that protection unnoticed.
 pub(super) fn check_defaults(object: &Value, git: &Value) -> Result<(), String> {
-    let [Some(file), None] =
-        [object, git].map(|it| it["metadata"]["annotations"][defaults::ANNOTATION].as_str())
-    else {
+    let [before, now] = [object, git].map(|it| {
+        let files = it["metadata"]["annotations"][defaults::ANNOTATION].as_str();
+        files.into_iter().flat_map(|it| it.split(defaults::SEPARATOR)).collect::<Vec<_>>()
+    });
+    let Some(file) = before.iter().find(|it| !now.contains(it)).filter(|_| now.len() < before.len()) else {
         return Ok(());
     };
     let Some(what) = specs([object, git]).and_then(|(old, new)| defaults::lost(&old, &new)) else {

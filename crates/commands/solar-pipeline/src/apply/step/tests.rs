@@ -208,25 +208,29 @@ fn no_commit_ends_a_pause_together_with_the_stages() {
 #[test]
 fn a_release_only_loses_the_protection_of_its_defaults_while_their_file_applies() {
     let (staged, both) = ("rollout: {stages: [{name: a}]}", "defaults: Safe, rollout: {stages: [{name: a}]}");
-    let marked = |spec: &str, has_file: bool| {
+    let marked = |spec: &str, files: &str| {
         let mut git = manifest(spec);
-        if has_file {
-            git.object.value["metadata"]["annotations"][defaults::ANNOTATION] = "defaults.yaml".into();
+        if !files.is_empty() {
+            git.object.value["metadata"]["annotations"][defaults::ANNOTATION] = files.into();
         }
         git
     };
+    let (outer, inner, nested) = ("defaults.yaml", "team/defaults.yaml", "defaults.yaml, team/defaults.yaml");
     for (before, after, lost) in [
-        ((both, true), ("", false), Some("lose its stages and `Safe`, because defaults.yaml")),
-        ((both, true), (staged, false), Some("lose `Safe`,")),
-        ((both, true), ("defaults: Safe, rollout: {undoAfter: 5m}", false), Some("lose its stages,")),
-        ((both, true), (both, false), None),
-        ((both, true), ("", true), None),
-        ((both, false), ("", false), None),
-        (("priority: 1", true), ("", false), None),
+        ((both, outer), ("", ""), Some("lose its stages and `Safe`, because defaults.yaml")),
+        ((both, outer), (staged, ""), Some("lose `Safe`,")),
+        ((both, outer), ("defaults: Safe, rollout: {undoAfter: 5m}", ""), Some("lose its stages,")),
+        ((both, nested), (staged, inner), Some("lose `Safe`, because defaults.yaml")),
+        ((both, nested), (staged, outer), Some("lose `Safe`, because team/defaults.yaml")),
+        ((both, nested), (both, outer), None),
+        ((both, outer), (both, ""), None),
+        ((both, outer), ("", outer), None),
+        ((both, outer), ("", nested), None),
+        ((both, ""), ("", ""), None),
+        (("priority: 1", outer), ("", ""), None),
     ] {
-        let apply = |(spec, has_file), object| {
-            decide(&marked(spec, has_file), object, &set("apps"), &Flags::default())
-        };
+        let apply =
+            |(spec, files), object| decide(&marked(spec, files), object, &set("apps"), &Flags::default());
         let object = apply(before, None).unwrap().after.unwrap();
         match (apply(after, Some(&object)), lost) {
             (Err(why), Some(lost)) => assert!(why.contains(lost), "{why}"),
