@@ -33,7 +33,7 @@ pub(super) fn all(
     let charts: Vec<_> = charts.into_values().collect();
     let (client, progress, done) =
         (registries.client.for_push(), Progress::counting("Pushing", charts.len()), AtomicUsize::new(0));
-    let results = registries.for_each(&charts, async |(Chart { path, package }, file)| {
+    let results = registries.for_each(&charts, async |(Chart { path, package, .. }, file)| {
         let repository = prefix.repository(path);
         let endpoint = registries.endpoint(&prefix.host, &repository, plain_http)?;
         let pushed = cancel.run_until_cancelled(push(&client, &endpoint, &repository, package)).await.ok_or("interrupted")?;

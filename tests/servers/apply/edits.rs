@@ -83,6 +83,43 @@ fn an_unrelated_commit_keeps_a_hotfix_and_warns_until_overwrite() {
 }
 
 #[test]
+fn an_edit_of_the_defaults_keeps_a_hotfix_until_the_folder_changes() {
+    for team in Team::on_both("defaults") {
+        let flags = team.push_flags();
+        let merge = |defaults: &str| {
+            team.repository.defaults("fleet", &yaml(defaults));
+            team.repository.commit("Change");
+            team.apply(&flags)
+        };
+        let workload = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n\
+                        spec: {template: {spec: {volumes: [{name: web, configMap: {name: web}}]}}}";
+        team.repository.write("web/workload.yaml", workload);
+        team.repository.write("web/map.yaml", config_map("web", "text: old"));
+        let spec = "chart: {url: 'file://../web'}, targetNamespace: apps, values: {variables: {TAG: a}}";
+        team.write("Release", "web", spec);
+        merge("helm: {timeout: 1m, test: true}").writes(&["web"]);
+        team.patch("web", "spec: {values: {variables: {TAG: fix}}, helm: {timeout: 9m}}");
+
+        let first = team.spec("web")["chart"].take();
+        for more in ["", "restartOnConfig: true"] {
+            merge(&format!("helm: {{timeout: 1m, keep: [Secret]}}, {more}"))
+                .writes(&["web"])
+                .gives(0, &["differs from git", "spec.helm.timeout", "spec.values.variables.TAG"])
+                .omits("overwritten");
+            let spec = team.spec("web");
+            assert_eq!(spec["helm"], yaml("timeout: 9m, keep: [Secret]"));
+            assert_eq!(spec["values"], yaml("variables: {TAG: fix}"));
+            assert_eq!(spec["chart"] == first, more.is_empty());
+        }
+
+        team.repository.replace("web/map.yaml", "old", "new");
+        merge("helm: {timeout: 1m}, restartOnConfig: true").gives(0, &["TAG was changed"]).omits("differs");
+        assert_eq!(team.spec("web")["helm"], yaml("timeout: 1m"));
+        assert_eq!(team.spec("web")["values"], yaml("variables: {TAG: a}"));
+    }
+}
+
+#[test]
 fn a_changed_manifest_wins_over_a_patch_but_keeps_what_only_the_patch_has() {
     for team in Team::on_both("patch") {
         team.release("web", "values: {image: a, replicas: 1, size: 1}");

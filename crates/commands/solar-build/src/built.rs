@@ -26,6 +26,8 @@ pub struct Chart {
     pub path: String,
     /// Its archive.
     pub package: Arc<Package>,
+    /// The settings of the Release that are built into it, such as `restartOnConfig`. They are only good for comparing.
+    pub settings: Value,
 }
 
 impl Object {

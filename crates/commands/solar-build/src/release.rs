@@ -298,7 +298,10 @@ impl Request {
         let path = format!("{namespace}/{unique_name}/{}", package.name.to_lowercase());
         self.object["spec"]["uniqueName"] = unique_name.into();
         self.object["spec"]["chart"] = json!({ "url": NO_PREFIX, "version": package.version });
-        Chart { path, package: package.clone() }
+        let objects = self.recipe.as_ref().and_then(|it| it.objects.as_ref());
+        let settings =
+            objects.map(|it| (&it.patches, it.has_key, it.judges_external_secrets, it.restarts_on_config));
+        Chart { path, package: package.clone(), settings: json!(settings) }
     }
 
     /// Finds mistakes for which the API server or the controller would refuse the object.

@@ -10,6 +10,11 @@ const FIELDS: [&str; 4] = ["approvals", "expedite", "paused", "skips"];
 /// The values of those fields that are set.
 pub(crate) type Orders = Map<String, Value>;
 
+/// Returns whether the field at `path` is an order, or a part of one.
+pub(crate) fn is_order(path: &[String]) -> bool {
+    FIELDS.iter().any(|it| fields::is_within(path, &["spec", "rollout", it]))
+}
+
 /// Returns the orders in a Release.
 pub(crate) fn of(release: &Value) -> Orders {
     FIELDS

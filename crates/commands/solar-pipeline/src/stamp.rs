@@ -5,10 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 use solar_api::names::APPLIED_ANNOTATION;
+use solar_build::Chart;
+use solar_build::defaults::OWN_FIELDS;
 
 use crate::fields::{self, MANAGER};
 use crate::orders::{self, Orders};
 use crate::record::Key;
+
+/// The entry of [`Stamp::settings`] for the metadata.
+pub(crate) const METADATA: &str = "metadata";
+/// The entry of [`Stamp::settings`] for [`Chart::settings`].
+pub(crate) const CHART_SETTINGS: &str = "chartSettings";
 
 /// The content of [`APPLIED_ANNOTATION`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +29,9 @@ pub struct Stamp {
     /// For the controller's kinds: a hash of each field of the spec in git.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub spec: BTreeMap<String, String>,
+    /// For a Release: a hash of each field that defaults can set, such as `spec.helm.timeout`, and one of its metadata.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub settings: BTreeMap<String, String>,
     /// The pause, approvals, skips and expedite in git.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub orders: Map<String, Value>,
@@ -42,6 +52,20 @@ pub(crate) fn hashes(key: &Key, object: &Value) -> BTreeMap<String, String> {
         .into_iter()
         .flatten()
         .map(|(field, value)| (field.clone(), fields::hash(value)))
+        .collect()
+}
+
+/// Returns the value of [`Stamp::settings`] for the manifest of a `release` without its notes, and the `chart` of its folder.
+pub(crate) fn settings(mut release: Value, chart: Option<&Chart>) -> BTreeMap<String, String> {
+    solar_build::check::remove_defaults("Release", &mut release);
+    let is_setting =
+        |path: &fields::Path| path.len() > 1 && path[0] == "spec" && !OWN_FIELDS.contains(&path[1].as_str());
+    let leaves = fields::leaves(&release).into_iter().filter(is_setting);
+    leaves
+        .filter_map(|path| Some((path.join("."), fields::get(&release, &path)?)))
+        .chain([(METADATA.to_owned(), &release["metadata"])])
+        .chain(chart.map(|it| (CHART_SETTINGS.to_owned(), &it.settings)))
+        .map(|(name, value)| (name, fields::hash(value)))
         .collect()
 }
 

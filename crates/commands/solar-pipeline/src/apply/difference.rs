@@ -197,8 +197,9 @@ impl<'a> Stored<'a> {
             return;
         }
         if self.is_from_git(&path) {
-            // Half of a typed field, such as `rollout`, would have no meaning.
-            let is_divisible = !self.is_in_own_spec(&path) || fields::is_free_form(&path);
+            // Half of a typed field, such as `rollout`, would have no meaning. Helm's settings do not depend on each other.
+            let is_divisible =
+                !self.is_in_own_spec(&path) || fields::is_free_form(&path) || path == ["spec", "helm"];
             // Defaults go with their parent, because a probe that only has these is invalid.
             let is_foreign = |leaf: Path| !self.is_from_git(&leaf) && !self.is_default(&leaf);
             let is_shared =

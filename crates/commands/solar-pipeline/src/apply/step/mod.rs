@@ -1,17 +1,21 @@
 //! Decides what is written for one manifest.
 
+mod edit;
 mod protection;
 #[cfg(test)]
 mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 use solar_api::names::{APPLIED_ANNOTATION, SET_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_CONTENT_ANNOTATION};
 use solar_build::defaults;
 use solar_core::rollout::source;
 
+use self::edit::Edit;
 use super::Flags;
 use super::difference::{Difference, PREDECESSORS, Stored};
-use super::manifest::{COMMIT, LOCATION, MARKS_OF_KUBECTL, Manifest, PAUSE_MARK};
+use super::manifest::{COMMIT, LOCATION, MARKS_OF_KUBECTL, Manifest, PAUSE_MARK, without_notes};
 use crate::fields::{self, MANAGER, Path};
 use crate::orders::{self, Orders};
 use crate::record::{Key, Set};
@@ -58,6 +62,24 @@ fn with_defaults(key: &Key, object: &Value) -> Value {
     let mut object = object.clone();
     key.own_kind().into_iter().for_each(|kind| solar_build::check::add_defaults(kind, &mut object));
     object
+}
+
+fn stamp_for(manifest: &Manifest, set: &Set) -> Stamp {
+    let (key, git) = (&manifest.key, &manifest.object.value);
+    let (settings, orders) = if key.own_kind() == Some("Release") {
+        (stamp::settings(without_notes(git), manifest.object.chart.as_ref()), orders::of(git))
+    } else {
+        (BTreeMap::new(), Orders::new())
+    };
+    Stamp {
+        set: set.to_string(),
+        key: key.clone(),
+        manifest: manifest.hash(),
+        spec: stamp::hashes(key, git),
+        settings,
+        orders,
+        is_spared: false,
+    }
 }
 
 /// Returns the manifest with the marks of `apply`.
@@ -123,14 +145,7 @@ fn decide_content(
 ) -> Result<Step, String> {
     let (key, git) = (&manifest.key, &manifest.object.value);
     let is_release = key.own_kind() == Some("Release");
-    let new = Stamp {
-        set: set.to_string(),
-        key: key.clone(),
-        manifest: manifest.hash(),
-        spec: stamp::hashes(key, git),
-        orders: if is_release { orders::of(git) } else { Orders::new() },
-        is_spared: false,
-    };
+    let new = stamp_for(manifest, set);
     let mut applied = marked(manifest, set, &new);
     let Some(object) = object else {
         let after = Some(with_defaults(key, &applied));
@@ -148,10 +163,17 @@ fn decide_content(
         ));
     }
     let stored = Stored::new(key, object, old.as_ref());
-    let is_same = old.as_ref().is_some_and(|it| it.manifest == new.manifest);
+    let edit = Edit::between(old.as_ref(), &new);
+    let is_same = edit == Edit::None;
+    let mut kept = Vec::new();
     if is_release {
         protection::check_defaults(object, git)?;
         keep_orders(&mut applied, (object, &stored), (old.as_ref(), &new));
+        if let Edit::Settings(settings) = &edit
+            && !flags.overwrite
+        {
+            kept = keep_patches(key, &mut applied, (object, &stored), settings);
+        }
         // A `rollout` that only a patch has set stays.
         if flags.overwrite || stored.is_from_git(&["spec".into(), "rollout".into()]) {
             protection::check_waiting(key, object, &applied)?;
@@ -159,8 +181,7 @@ fn decide_content(
     }
     let wanted = with_defaults(key, &applied);
     let Difference { mut changed, mut removed, mut added } = stored.compare(&wanted);
-    // An unchanged manifest leaves patches alone, because an unrelated commit must not take a hotfix back. A changed one
-    // overwrites them, because a patch must not block later commits. A field that only a patch has stays in both cases.
+    // A field that only a patch has stays with any edit.
     if is_same {
         changed.retain(|path| stored.has_drifted(path, &wanted));
         if !flags.overwrite || changed.is_empty() && added.is_empty() {
@@ -201,6 +222,7 @@ fn decide_content(
     let is_reset = |path: &Path| fields::get(&applied, path).is_none();
     let replaces = old.is_none()
         || !removed.is_empty()
+        || !kept.is_empty()
         || changed.iter().any(|it| is_reset(it) || needs_replacement(it));
     Ok(Step {
         action: if old.is_none() && changed.is_empty() && removed.is_empty() {
@@ -210,10 +232,29 @@ fn decide_content(
         },
         after: Some(merged(object, &wanted, (&changed, &removed), old.is_none())),
         replaces,
-        applied: Some(applied),
+        // Server-side apply would claim the kept patches for git.
+        applied: kept.is_empty().then_some(applied),
         overwritten,
-        differing: names(&added),
+        differing: names(kept.iter().chain(&added)),
     })
+}
+
+/// Gives the Release `applied` the stored value of each field that an edit of these `settings` does not write. Returns these fields.
+fn keep_patches(
+    key: &Key,
+    applied: &mut Value,
+    (object, stored): (&Value, &Stored<'_>),
+    settings: &BTreeSet<String>,
+) -> Vec<Path> {
+    let mut kept = stored.compare(&with_defaults(key, applied)).changed;
+    kept.retain(|path| !edit::writes(settings, path));
+    for path in &kept {
+        match fields::get(object, path) {
+            None => drop(fields::remove(applied, path)),
+            value => set_field(applied, path, value),
+        }
+    }
+    kept
 }
 
 /// Gives the Release `applied` the orders of git and of the commands.

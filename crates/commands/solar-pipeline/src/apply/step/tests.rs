@@ -76,6 +76,81 @@ fn git_only_wins_over_a_patch_if_the_manifest_has_changed() {
 }
 
 #[test]
+fn an_edit_of_settings_only_writes_the_fields_that_it_changes() {
+    let before = "values: {a: 1}, helm: {timeout: 1m, test: true}";
+    // The edit and the patch lie over `before`. The last column has the overwritten fields, and those that still differ.
+    for (patch, edit, after, expected) in [
+        ("values: {a: 2}", "priority: 1", "values: {a: 2}, priority: 1", "|values.a"),
+        ("values: {a: ~, b: 2}", "priority: 1", "values: {b: 2}, priority: 1", "|values.a values.b"),
+        ("values: {a: 2}", "helm: ~", "values: {a: 2}, helm: ~", "|values.a"),
+        (
+            "helm: {test: false}",
+            "helm: {timeout: 2m, test: true}",
+            "helm: {timeout: 2m, test: false}",
+            "|helm.test",
+        ),
+        ("helm: {timeout: 9m}", "helm: {timeout: 2m}", "helm: {timeout: 2m}", "helm.timeout|"),
+        ("helm: {crds: Skip}", "helm: ~", "helm: {crds: Skip}", "|helm.crds"),
+        ("helm: {timeout: 9m}", "values: {a: 3}", "values: {a: 3}", "helm.timeout|"),
+        ("values: {a: 2}", "priority: 1, targetNamespace: a", "priority: 1, targetNamespace: a", "values.a|"),
+    ] {
+        let over = |fields: &str| {
+            let mut spec = yaml(before);
+            spec.as_object_mut().unwrap().extend(yaml(fields).as_object().unwrap().clone());
+            let mut git = manifest("");
+            solar_input::drop_nulls(&mut spec);
+            git.object.value["spec"] = spec;
+            git
+        };
+        let (object, git, after) = (stored(MANAGER, before, patch), over(edit), over(after));
+        let step = decide(&git, Some(&object), &set("apps"), &Flags::default()).unwrap();
+        let found = format!("{}|{}", step.overwritten.join(" "), step.differing.join(" "));
+        assert_eq!(found.replace("spec.", ""), expected, "{patch} {edit}");
+        assert_eq!(
+            step.after.unwrap()["spec"],
+            with_defaults(&git.key, &after.object.value)["spec"],
+            "{patch} {edit}"
+        );
+
+        let flags = Flags { overwrite: true, ..Flags::default() };
+        let after = decide(&git, Some(&object), &set("apps"), &flags).unwrap().after.unwrap();
+        assert_eq!(after["spec"], with_defaults(&git.key, &git.object.value)["spec"], "{patch} {edit}");
+    }
+}
+
+#[test]
+fn a_freeze_keeps_a_hotfix_even_with_the_stamp_of_an_earlier_version() {
+    let mut object = stored(MANAGER, "values: {a: 1}, rollout: {undoAfter: 5m}", "values: {a: 2}");
+    let stamp = Stamp::of(&object).unwrap();
+    for stamp in [stamp.clone(), Stamp { settings: BTreeMap::new(), ..stamp }] {
+        object["metadata"]["annotations"][APPLIED_ANNOTATION] = json!(stamp).to_string().into();
+        let mut git = manifest("values: {a: 1}, rollout: {undoAfter: 9m, paused: true}");
+        git.object.value["metadata"]["labels"]["team"] = "shop".into();
+        let step = decide(&git, Some(&object), &set("apps"), &Flags::default()).unwrap();
+        let after = step.after.unwrap();
+        let (spec, rollout) = (&after["spec"], &after["spec"]["rollout"]);
+        assert_eq!(
+            json!([
+                spec["values"]["a"],
+                rollout["undoAfter"],
+                rollout["paused"],
+                after["metadata"]["labels"]["team"]
+            ]),
+            json!([2, "9m", true, "shop"])
+        );
+        assert!(step.replaces && step.applied.is_none());
+    }
+}
+
+#[test]
+fn a_hotfix_that_stays_is_no_correction_of_an_unfinished_rollout() {
+    let mut object = stored(MANAGER, "values: {a: 1}, rollout: {gate: Rendered}", "values: {a: 2}");
+    object["status"]["rollout"] = yaml("revision: r2, phase: Staged");
+    let refusal = decide(&manifest("values: {a: 1}"), Some(&object), &set("apps"), &Flags::default());
+    assert!(refusal.err().unwrap().starts_with("its rollout is not complete"));
+}
+
+#[test]
 fn a_pause_is_no_difference_and_outlasts_an_edit_and_an_adoption() {
     let (spec, flags) =
         ("rollout: {paused: false, gate: Rendered}", Flags { overwrite: true, ..Flags::default() });
