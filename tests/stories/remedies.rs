@@ -9,8 +9,8 @@ use solar_controller::cli::inspect::status;
 use solar_controller::cli::steer::{confirm_removal, rollout};
 use solar_controller::cli::{Cli, Command};
 use test_support::fleet::{MOMENT, broken, command, counts, edit, fleet, label, replicas, stages};
-use test_support::scene::pass;
-use test_support::{Simulation, on_paused_time};
+use test_support::scene::{kill_and_start, pass};
+use test_support::{Simulation, on_paused_time, options};
 
 use crate::stories::mistakes::{DELAY, TARGETS, add, bind, confirm, having, restart, unbind};
 
@@ -114,15 +114,8 @@ fn the_remedies_of_a_removal_gain_time_and_confirm_it() {
         pass(MOMENT).await;
         let said = findings(&sim).await[0]["message"].to_string();
         assert!(said.contains("waits for a confirmation") && !said.contains("will be removed"), "{said}");
-        let target = sim.server.objects("Target").find(|it| it["metadata"]["name"] == "r-1").unwrap();
-        let end = target["status"]["held"][0]["until"].as_str().unwrap();
-        let too_early =
-            format!("the removal delay on Target fleet/r-1 lasts until {end}, so nothing is confirmed");
         for (arguments, expected) in [
-            (&["fleet/cache"][..], too_early.as_str()),
-            (&["fleet/cache", "--target", "fleet/r-1"], &too_early),
-            (&["--all", "--target", "fleet/r-1"], &too_early),
-            (&["fleet/db"], "no Target waits"),
+            (&["fleet/db"][..], "no Target waits"),
             (&["fleet/cache", "--target", "fleet/r-2"], "Target fleet/r-2 does not wait"),
         ] {
             let refusal = confirm(&sim, arguments).await.unwrap_err();
@@ -134,28 +127,79 @@ fn the_remedies_of_a_removal_gain_time_and_confirm_it() {
     });
 }
 
-#[test]
-fn a_confirmation_says_that_it_leaves_out_the_targets_in_their_delay() {
-    on_paused_time(|| async {
-        let mut sim = fleet(&TARGETS).await;
-        restart(&mut sim, "controller", "second");
-        add(&sim, "db", json!({ "maxUninstalls": 0 }), &TARGETS);
-        pass(MOMENT).await;
-        unbind(&sim, "db", &["r-1"]).await;
-        pass(2 * DELAY).await;
-        unbind(&sim, "db", &["r-2"]).await;
-        pass(MOMENT).await;
-        let target = sim.server.objects("Target").find(|it| it["metadata"]["name"] == "r-2").unwrap();
-        let end = target["status"]["held"][0]["until"].as_str().unwrap();
+/// A fleet with the usual removal delay, on which `db` needs a confirmation to leave, and has just been unbound from `r-1`.
+async fn just_unbound() -> Simulation {
+    let mut sim = fleet(&TARGETS).await;
+    restart(&mut sim, "controller", "second");
+    add(&sim, "db", json!({ "maxUninstalls": 0 }), &TARGETS);
+    pass(MOMENT).await;
+    unbind(&sim, "db", &["r-1"]).await;
+    pass(MOMENT).await;
+    sim
+}
 
-        let said = confirm(&sim, &["fleet/db"]).await.unwrap();
-        assert!(said[1].contains(&format!("The last delay ends at {end}, on Target fleet/r-2.")), "{said:?}");
-        assert_eq!(said[2], "The removal from 1 Target is confirmed.");
+#[test]
+fn a_confirmation_right_after_the_merge_waits_for_the_delay() {
+    for arguments in
+        [&["fleet/db"][..], &["fleet/db", "--target", "fleet/r-1"], &["--all", "--target", "fleet/r-1"]]
+    {
+        on_paused_time(move || async move {
+            let sim = just_unbound().await;
+            let listed = confirm(&sim, &[arguments, &["--dry-run"]].concat()).await.unwrap();
+            assert_eq!(listed[1..], ["This would confirm the removal from 1 Target. Nothing was changed."]);
+
+            let target = sim.server.get_object("Target", "fleet", "r-1").unwrap();
+            let end = target["status"]["held"][0]["until"].as_str().unwrap();
+            let said = confirm(&sim, arguments).await.unwrap();
+            assert!(
+                said[0].starts_with(&format!("Waiting for the removal delay, which ends at {end}.")),
+                "{said:?}"
+            );
+            assert_eq!(said[2..], ["The removal from 1 Target is confirmed."]);
+            assert_eq!(having(&sim, "db"), ["c-1", "r-2", "r-3"]);
+        });
+    }
+}
+
+#[test]
+fn a_waiting_confirmation_leaves_out_the_removals_of_a_later_commit() {
+    on_paused_time(|| async {
+        let sim = just_unbound().await;
+        let later = async {
+            pass(MOMENT).await;
+            unbind(&sim, "db", &["r-2"]).await;
+        };
+        let said = futures::future::join(confirm(&sim, &["fleet/db"]), later).await.0.unwrap().join("\n");
+        assert!(said.contains("left out, such as one on Target fleet/r-2"), "{said}");
         pass(2 * DELAY).await;
         assert_eq!(having(&sim, "db"), ["c-1", "r-2", "r-3"]);
+    });
+}
 
-        let said = confirm(&sim, &["fleet/db"]).await.unwrap();
-        assert_eq!(said[1..], ["The removal from 1 Target is confirmed."]);
-        assert_eq!(having(&sim, "db"), ["c-1", "r-3"]);
+#[test]
+fn a_revert_during_the_delay_leaves_nothing_to_confirm() {
+    on_paused_time(|| async {
+        let sim = just_unbound().await;
+        let revert = async {
+            pass(MOMENT).await;
+            bind(&sim, "r-1", "db");
+        };
+        let refusal = futures::future::join(confirm(&sim, &["fleet/db"]), revert).await.0.unwrap_err();
+        assert!(refusal.starts_with("nothing is confirmed"), "{refusal}");
+        pass(2 * DELAY).await;
+        assert_eq!(having(&sim, "db"), TARGETS);
+    });
+}
+
+#[test]
+fn a_confirmation_gives_up_on_a_delay_of_hours() {
+    on_paused_time(|| async {
+        let (mut sim, mut options) = (just_unbound().await, options());
+        options.target.removal_delay = Duration::from_hours(2);
+        kill_and_start(&mut sim, "second", "third", options);
+        pass(MOMENT).await;
+        let refusal = confirm(&sim, &["fleet/db"]).await.unwrap_err();
+        assert!(refusal.starts_with("the removal delay on Target fleet/r-1 ends at"), "{refusal}");
+        assert_eq!(having(&sim, "db"), TARGETS);
     });
 }

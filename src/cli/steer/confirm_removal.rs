@@ -1,5 +1,8 @@
 //! `solar-controller confirm-removal`: releases the workloads that Targets keep until a person confirms their removal.
 
+use std::collections::BTreeMap;
+use std::time::Duration;
+
 use clap::Args;
 use jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
@@ -15,9 +18,18 @@ use solar_core::targets::{CachedTarget, Confirmation};
 use solar_explain::escape;
 use solar_fleet::Source;
 use solar_terminal::Terminal;
+use tokio::time::{Instant, sleep};
 
 use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection::{self, ConnectArgs};
+
+/// How often the Targets are read during a removal delay.
+const POLL: Duration = Duration::from_secs(3);
+/// How long the command waits for removal delays. Further removals can stretch the default delay to ten minutes.
+const PATIENCE: Duration = Duration::from_mins(15);
+
+/// Workloads that Targets are about to lose, by Target and identity. Each has the end of its delay, until that is over.
+type Removals = BTreeMap<(ObjectName, String), Option<Timestamp>>;
 
 /// Flags of `confirm-removal`.
 #[derive(Debug, Args)]
@@ -92,62 +104,36 @@ pub async fn execute(
     mut print: impl FnMut(&str),
 ) -> Result<(), String> {
     let (release, named) = args.names(client.default_namespace())?;
-    let mut chosen = Vec::new();
-    let Listed { targets, only_in } = read(client, release.as_ref(), &named).await?;
-    for target in &targets {
-        let identities = match &release {
-            None if !args.all => args.identities.clone(),
-            release => waiting(target, release.as_ref(), !named.is_empty()),
-        };
-        if identities.is_empty() && !named.is_empty() {
-            check_delay(std::slice::from_ref(target), release.as_ref())?;
-        }
-        match &release {
-            Some(release) if identities.is_empty() && !named.is_empty() => {
-                let name = &target.meta.name;
-                return Err(format!(
-                    "Target {name} does not wait for a confirmation of Release {release}, so nothing is confirmed"
-                ));
-            }
-            None if identities.is_empty() => {
-                return Err(format!(
-                    "Target {} waits for no confirmation, so nothing is confirmed",
-                    target.meta.name
-                ));
-            }
-            _ if identities.is_empty() => {}
-            _ => chosen.push((target, identities)),
-        }
-    }
-    if let Some(release) = release.as_ref().filter(|_| chosen.is_empty()) {
-        check_delay(&targets, Some(release))?;
-        if let Some(namespace) = only_in {
-            return Err(format!(
-                "you may not list the Targets outside namespace {namespace}, and none inside it waits for Release {release}. \
-                 Its workload may still run: name the Targets with --target, or ask their owner to run this command"
+    let release = release.as_ref();
+    let Listed { mut targets, only_in } = read(client, release, &named).await?;
+    let mut asked = removals(args, release, &targets);
+    check_found(&asked, (release, &named), only_in.as_deref())?;
+
+    // A removal that begins during the wait comes from another commit, which the user has not seen.
+    let mut later = Removals::new();
+    let (deadline, mut announced) = (Instant::now() + PATIENCE, None);
+    while let Some(&end) = asked.values().flatten().max()
+        && !args.dry_run
+        && Instant::now() < deadline
+    {
+        if announced.replace(end) != Some(end) {
+            print(&format!(
+                "Waiting for the removal delay, which ends at {end}. Nothing is confirmed before that."
             ));
         }
-        return Err(format!(
-            "no Target waits for a confirmation of Release {release}. Compare the name with the held Releases in `status`. \
-             If the hold has the reason MaybeBound, also name its Target with --target"
-        ));
+        sleep(POLL).await;
+        targets = read(client, release, &named).await?.targets;
+        let all = removals(args, release, &targets).into_iter();
+        (asked, later) = all.partition(|(removal, _)| asked.contains_key(removal));
     }
-    for (target, identities) in &chosen {
-        if !args.dry_run {
-            confirm(client, target, identities).await?;
-        }
-        print(&escape::line(&format!(
-            "{}: {}",
-            target.meta.name,
-            identities.iter().map(|it| describe(it)).collect::<Vec<_>>().join(", ")
-        )));
-    }
-    if args.identities.is_empty()
-        && let Some((end, target)) = last_delay(&targets, release.as_ref())
-    {
+
+    let (due, delayed): (Removals, Removals) =
+        asked.into_iter().partition(|(_, until)| until.is_none() || args.dry_run);
+    let count = confirm_all(args, client, (&targets, due), &mut print).await?;
+    if let Some(((target, _), _)) = later.first_key_value() {
         print(&format!(
-            "Removals that are still in their delay are left out. The last delay ends at {end}, on Target {target}. If a \
-             removal still waits after that, run the command again."
+            "Removals that began during the wait are left out, such as one on Target {target}. To list them, run the \
+             command with --dry-run."
         ));
     }
     if let Some(namespace) = only_in {
@@ -155,13 +141,73 @@ pub async fn execute(
             "You may not list the Targets outside namespace {namespace}, so others may still wait."
         ));
     }
-    let targets = counted(chosen.len(), "Target");
+    if let Some(((target, _), Some(end))) = delayed.first_key_value() {
+        return Err(format!(
+            "the removal delay on Target {target} ends at {end}, and this command waits no longer. Only the Targets above are \
+             confirmed. Run it again after that time. If that has passed, check that the controller runs"
+        ));
+    }
+    if count == 0 {
+        return Err("nothing is confirmed, because no removal waits for that after its delay. It may need no confirmation, or \
+                    the Release is bound again: `status` shows which"
+            .to_owned());
+    }
+    let targets = counted(count, "Target");
     print(&if args.dry_run {
         format!("This would confirm the removal from {targets}. Nothing was changed.")
     } else {
         format!("The removal from {targets} is confirmed.")
     });
     Ok(())
+}
+
+/// Fails if a `named` Target has none of the `found` removals, or if there are none at all.
+fn check_found(
+    found: &Removals,
+    (release, named): (Option<&ObjectName>, &[ObjectName]),
+    only_in: Option<&str>,
+) -> Result<(), String> {
+    let idle = named.iter().find(|name| !found.keys().any(|(target, _)| target == *name));
+    match (idle, release.filter(|_| idle.is_some() || found.is_empty()), only_in) {
+        (None, None, _) => Ok(()),
+        (Some(name), None, _) => {
+            Err(format!("Target {name} waits for no confirmation, so nothing is confirmed"))
+        }
+        (Some(name), Some(release), _) => Err(format!(
+            "Target {name} does not wait for a confirmation of Release {release}, so nothing is confirmed"
+        )),
+        (None, Some(release), Some(namespace)) => Err(format!(
+            "you may not list the Targets outside namespace {namespace}, and none inside it waits for Release {release}. \
+             Its workload may still run: name the Targets with --target, or ask their owner to run this command"
+        )),
+        (None, Some(release), None) => Err(format!(
+            "no Target waits for a confirmation of Release {release}. Check that `apply` has run, and compare the name with the \
+             held Releases in `status`. If the hold has the reason MaybeBound, also name its Target with --target"
+        )),
+    }
+}
+
+/// Confirms the `due` removals unless this is a dry run, and prints each Target. Returns the number of these Targets.
+async fn confirm_all(
+    args: &ConfirmRemovalArgs,
+    client: &Client,
+    (targets, due): (&[CachedTarget], Removals),
+    print: &mut impl FnMut(&str),
+) -> Result<usize, String> {
+    let mut by_target = BTreeMap::<_, Vec<_>>::new();
+    for (target, identity) in due.into_keys() {
+        by_target.entry(target).or_default().push(identity);
+    }
+    let count = by_target.len();
+    for target in targets {
+        let Some(identities) = by_target.remove(&target.meta.name) else { continue };
+        if !args.dry_run {
+            confirm(client, target, &identities).await?;
+        }
+        let workloads: Vec<_> = identities.iter().map(|it| describe(it)).collect();
+        print(&escape::line(&format!("{}: {}", target.meta.name, workloads.join(", "))));
+    }
+    Ok(count)
 }
 
 /// Returns the workload with this identity in the words that people know it by.
@@ -228,37 +274,30 @@ fn held(target: &CachedTarget, release: Option<&ObjectName>) -> impl Iterator<It
     })
 }
 
-/// Returns when and where the last removal delay ends, for `release` or for any Release.
-fn last_delay<'a>(
-    targets: &'a [CachedTarget],
-    release: Option<&ObjectName>,
-) -> Option<(Timestamp, &'a ObjectName)> {
-    let delays = targets
-        .iter()
-        .flat_map(|target| held(target, release).filter_map(|it| Some((it.until?.0, &target.meta.name))));
-    delays.max()
-}
-
-/// Fails if one of `targets` is still in the removal delay for `release`, or for any Release.
-fn check_delay(targets: &[CachedTarget], release: Option<&ObjectName>) -> Result<(), String> {
-    match last_delay(targets, release) {
-        Some((end, target)) => Err(format!(
-            "the removal delay on Target {target} lasts until {end}, so nothing is confirmed. If the removal still \
-             waits after that, run the command again"
-        )),
-        None => Ok(()),
+/// Returns the removals that `args` mean: those that wait for a confirmation, or may do so after their delay.
+fn removals(args: &ConfirmRemovalArgs, release: Option<&ObjectName>, targets: &[CachedTarget]) -> Removals {
+    let mut all = Removals::new();
+    for target in targets {
+        let on_target = |identity| (target.meta.name.clone(), identity);
+        if args.identities.is_empty() {
+            let meant = held(target, release).filter(|it| is_meant(it, !args.targets.is_empty()));
+            all.extend(meant.filter_map(|it| Some((on_target(it.identity?), it.until.map(|it| it.0)))));
+        } else {
+            all.extend(args.identities.iter().map(|it| (on_target(it.clone()), None)));
+        }
     }
+    all
 }
 
-/// Returns the identities of the workloads of `release`, or of all Releases, that `target` keeps until a confirmation. A workload
-/// that a binding may still refer to only counts if the user has named the Target.
-fn waiting(target: &CachedTarget, release: Option<&ObjectName>, is_named: bool) -> Vec<String> {
-    // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
-    let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Stopped;
-    let held = held(target, release).filter(|it| waits(HoldReason::of(it)));
-    held.filter(|it| is_named || HoldReason::of(it) != HoldReason::MaybeBound)
-        .filter_map(|it| it.identity)
-        .collect()
+/// A workload that a binding may still refer to only counts if the user has named the Target.
+fn is_meant(held: &HeldRelease, is_named: bool) -> bool {
+    match HoldReason::as_shown(held) {
+        HoldReason::RemovalDelay => held.until.is_some(),
+        HoldReason::MaybeBound => is_named,
+        // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
+        HoldReason::Stopped => true,
+        reason => reason.awaits_confirmation(),
+    }
 }
 
 async fn confirm(client: &Client, target: &CachedTarget, identities: &[String]) -> Result<(), String> {
@@ -274,7 +313,7 @@ async fn confirm(client: &Client, target: &CachedTarget, identities: &[String]) 
     let annotations = identities.iter().map(|identity| {
         Confirmation { target: mark.clone(), version, identity: identity.as_str().into() }.annotation()
     });
-    let annotations: std::collections::BTreeMap<_, _> = annotations.collect();
+    let annotations: BTreeMap<_, _> = annotations.collect();
     let patch = Patch::Merge(json!({ "metadata": { "uid": meta.uid, "annotations": annotations } }));
     let api = Api::<Target>::namespaced(client.clone(), &meta.name.namespace);
     let patched = api.patch(&meta.name.name, &PatchParams::default(), &patch).await;

@@ -163,7 +163,11 @@ impl World {
                 let name = release.split(['/', '-']).nth(1).unwrap();
                 let Some(app) = self.apps.get(name).cloned().filter(|_| identity.is_some()) else { continue };
                 let is_meant = !app.sites.contains(site) || gives_way(&self.apps, &app, site);
-                if is_meant && self.confirm(&[release, "--target", &format!("fleet/{site}")]).await {
+                // During the delay, the command would wait, and the story with it.
+                if is_meant
+                    && held["until"].is_null()
+                    && self.confirm(&[release, "--target", &format!("fleet/{site}")]).await
+                {
                     self.judge.confirmed(site, &app);
                 }
             }
