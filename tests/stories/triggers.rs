@@ -251,7 +251,7 @@ fn rows() -> Vec<Row> {
             "fleet",
             "charts-2",
             Merge(json!({ "spec": { "scanInterval": "1h" } })),
-            &[("pulls", 1), ("empty", 1)],
+            &[("pulls", 1), ("empty", 2)],
         ),
         row(
             "registries",
@@ -323,8 +323,8 @@ fn rows() -> Vec<Row> {
         // bootstrap chart.
         row("releasebindings", "fleet", "plain", Merge(target("empty")), &[("plain", 10), ("empty", 10)]),
         row("releasebindings", "fleet", "plain", Merge(target("plain")), &[("plain", 14), ("empty", 9)]),
-        row("registrybindings", "fleet", "pulls", Merge(target("empty")), &[("pulls", 13), ("empty", 1)]),
-        row("registrybindings", "fleet", "pulls", Merge(target("pulls")), &[("pulls", 13), ("empty", 1)]),
+        row("registrybindings", "fleet", "pulls", Merge(target("empty")), &[("pulls", 13), ("empty", 2)]),
+        row("registrybindings", "fleet", "pulls", Merge(target("pulls")), &[("pulls", 13), ("empty", 2)]),
         row("releasebindings", "fleet", "far", Delete, &[("far", 10)]),
         row("releasebindings", "fleet", "far", Restore, &[("far", 12)]),
         row("registrybindings", "platform", "given", Delete, &[("given", 14)]),
@@ -349,7 +349,7 @@ fn rows() -> Vec<Row> {
             "fleet",
             "charts-2",
             Merge(json!({ "spec": { "scanInterval": "2h" } })),
-            &[("plain", 1), ("pulls", 1), ("empty", 1)],
+            &[("plain", 1), ("pulls", 1), ("empty", 2)],
         ),
         row(
             "releasebindings",

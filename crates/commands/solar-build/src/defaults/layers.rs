@@ -29,8 +29,12 @@ pub(super) fn fill(spec: &mut Value, defaults: &Value) {
 }
 
 fn inherit(own: &mut Value, defaults: &Value) {
+    let adds_safe =
+        own["defaults"] == "Safe" && defaults["defaults"] != "Safe" && own.pointer("/helm/keep").is_none();
     merge(own, defaults);
     let inherited = match defaults["helm"]["keep"].as_array() {
+        // The inherited list would otherwise replace the kinds that `Safe` asks for.
+        Some(_) if adds_safe => kinds_of_safe(),
         Some(kinds) => kinds.clone(),
         None if defaults["defaults"] == "Safe" && own["defaults"] == "Safe" => kinds_of_safe(),
         None => return,
@@ -113,6 +117,10 @@ mod tests {
             ("helm: {keep: [A]} | helm: null", ""),
             ("helm: {keep: [A]} | helm: {keep: null} | helm: {keep: [B]}", "helm: {keep: [B]}"),
             ("defaults: Safe |", "defaults: Safe"),
+            (
+                "helm: {keep: [A]} | defaults: Safe |",
+                "defaults: Safe, helm: {keep: [A, CustomResourceDefinition, Namespace]}",
+            ),
             ("defaults: Safe, helm: {keep: [A]} |", "defaults: Safe, helm: {keep: [A]}"),
             ("defaults: Safe | defaults: null, helm: {keep: [A]}", "helm: {keep: [A]}"),
             (
