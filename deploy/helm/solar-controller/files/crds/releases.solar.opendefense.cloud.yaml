@@ -1301,9 +1301,6 @@ spec:
                   none of them has a report.
                 nullable: true
                 properties:
-                  bindings:
-                    description: A hash of the names of the bound Targets.
-                    type: string
                   groups:
                     description: >-
                       The other Targets, grouped by their cause. They include unbound Targets that
@@ -1323,6 +1320,11 @@ spec:
                         result:
                           description: "`NotConfirmed`, `NotAccepted`, `Excused`, `Offline`, `Waiting`, `Blocked` or `Failed`. Later versions may add results."
                           type: string
+                        since:
+                          description: "With `Offline`: when the last of them fell silent."
+                          format: date-time
+                          nullable: true
+                          type: string
                         targets:
                           description: The first 20, as `NAMESPACE/NAME`.
                           items:
@@ -1335,6 +1337,11 @@ spec:
                       - targets
                       type: object
                     type: array
+                  inputs:
+                    description: >-
+                      A hash of the bindings, the Profiles and the rank of the Release that this
+                      describes.
+                    type: string
                   installed:
                     description: The number of Targets that run the content, and are healthy.
                     format: int32
@@ -1345,7 +1352,7 @@ spec:
                     description: The id of that content.
                     type: string
                 required:
-                - bindings
+                - inputs
                 - installed
                 - revision
                 type: object
