@@ -281,10 +281,35 @@ fn rows() -> Vec<Row> {
         // reports it.
         row("referencegrants", "platform", "versions", Delete, &[("far", 6)]),
         row("referencegrants", "platform", "versions", Restore, &[("far", 2)]),
-        row("referencegrants", "fleet", "releases", Delete, &[("given", 1)]),
-        row("referencegrants", "fleet", "releases", Restore, &[("given", 2)]),
-        row("referencegrants", "fleet", "pulls", Delete, &[("given", 13)]),
-        row("referencegrants", "fleet", "pulls", Restore, &[("given", 13)]),
+        // All Targets note a grant for them in their status.
+        row(
+            "referencegrants",
+            "fleet",
+            "releases",
+            Delete,
+            &[("given", 1), ("plain", 1), ("far", 1), ("pulls", 1), ("empty", 2)],
+        ),
+        row(
+            "referencegrants",
+            "fleet",
+            "releases",
+            Restore,
+            &[("given", 2), ("plain", 1), ("far", 1), ("pulls", 1), ("empty", 2)],
+        ),
+        row(
+            "referencegrants",
+            "fleet",
+            "pulls",
+            Delete,
+            &[("given", 13), ("plain", 1), ("far", 1), ("pulls", 1), ("empty", 2)],
+        ),
+        row(
+            "referencegrants",
+            "fleet",
+            "pulls",
+            Restore,
+            &[("given", 13), ("plain", 1), ("far", 1), ("pulls", 1), ("empty", 2)],
+        ),
         row(
             "referencegrants",
             "fleet",

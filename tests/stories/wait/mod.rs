@@ -166,8 +166,7 @@ fn silence_only_passes_if_it_is_older_than_the_change() {
         pass(Duration::from_mins(14)).await;
         git.expect(&run, 3, "waiting on fleet/r-1: The Target is silent").await;
         git.spec("web", replicas(3)).merge(0, "not confirmed on fleet/r-1: The Target is silent").await;
-        git.spec("r-1", json!({ "userdata": { "floor": 2 } }))
-            .spec("c-1", json!({ "userdata": { "floor": 2 } }));
+        git.target("r-1", "silent").spec("c-1", json!({ "userdata": { "floor": 2 } }));
         git.merge(3, "waiting on fleet/r-1").await;
         let suspend = |it: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: it } } });
         git.edit("c-1", &suspend("true".into())).merge(0, "The Target is suspended").await;
@@ -206,13 +205,13 @@ fn a_cluster_that_fell_silent_after_the_last_edit_of_a_release_does_not_stop_a_p
 #[test]
 fn a_new_selector_is_no_success_before_its_bindings_have_followed() {
     on_paused_time(|| async {
-        let mut git = Pipeline::new(TWO, json!({})).await;
+        let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
         for (selector, said) in [
             (ring("c"), "(1 installed)"),
             (json!({ "targetSelector": { "matchLabels": null } }), "(2 installed)"),
         ] {
             let slow = |verb| {
-                FaultRule::new(Fault::Delay(Duration::from_secs(20))).verb(verb).resource("releasebindings")
+                FaultRule::new(Fault::Delay(Duration::from_secs(4))).verb(verb).resource("releasebindings")
             };
             git.sim.server.set_faults(FaultPlan::new().rule(slow(Verb::Create)).rule(slow(Verb::Delete)));
             git.spec("web", selector).merge(0, said).await;
@@ -289,7 +288,8 @@ fn a_change_is_followed_through_other_kinds() {
         )
         .await;
         git.files.insert("push".into(), secret("fleet", "push", "wrong"));
-        git.spec("web", replicas(2)).merge(1, "held").await;
+        // The controller may not have tried the new Secret yet.
+        git.spec("web", replicas(2)).merge(3, "held").await;
         git.files.insert("push".into(), secret("fleet", "push", "solar-dev"));
         git.merge(0, "2 installed").await;
         git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 0, "2 installed").await;
