@@ -93,7 +93,13 @@ fn a_nested_file_and_an_own_list_of_kinds_lose_nothing_unless_they_opt_out() {
     repository.defaults("fleet", &json!({ "helm": { "timeout": "9m" } }));
     name(&repository, "web", json!({ "helm": { "keep": ["Secret"] } }));
     plan(&repository, "--fail-on bypass").is(0, &[]).lacks("warning");
-    let built = spec(&build(&repository, "-f fleet/web.yaml"));
+    published(
+        &repository,
+        "fleet/built.yaml",
+        json!({ "targetNamespace": "web", "helm": { "keep": ["Secret"] } }),
+    );
+    let built = spec(&build(&repository, "-f fleet/built.yaml"));
+    repository.output("rm", &["fleet/built.yaml"]);
     assert_eq!(built["helm"], json!({ "timeout": "9m", "keep": ["Secret", "Namespace"] }));
     assert_eq!([&built["defaults"], &built["rollout"]["stages"][0]["name"]], ["Safe", "first"]);
 
@@ -132,11 +138,10 @@ fn a_plan_names_each_release_that_a_freeze_does_not_stop() {
     name(&repository, "fix", json!({ "rollout": { "paused": false } }));
     name(&repository, "plain", json!({}));
     repository.replace("fleet/plain.yaml", r#""spec":{"#, r#""spec":{"rollout":null,"#);
-    repository
-        .write("fleet/team/own.yaml", release("own", json!({ "chart": { "url": "file://../../app" } })));
+    let nested = json!({ "chart": { "url": "file://../../app" }, "targetNamespace": "team" });
+    repository.write("fleet/team/own.yaml", release("own", nested.clone()));
     repository.defaults("fleet/team", &json!({ "rollout": { "paused": false } }));
-    let chart = json!({ "chart": { "url": "file://../../app" } });
-    repository.write("fleet/slow/slow.yaml", release("slow", chart));
+    repository.write("fleet/slow/slow.yaml", release("slow", nested));
     repository.defaults("fleet/slow", &json!({ "rollout": stages() }));
     repository.replace("defaults.yaml", r#""rollout":{"#, r#""rollout":{"paused":true,"#);
     repository.commit("Freeze");

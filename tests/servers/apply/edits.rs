@@ -92,7 +92,7 @@ fn an_edit_of_the_defaults_keeps_a_hotfix_until_the_folder_changes() {
             team.apply(&flags)
         };
         let workload = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web}\n\
-                        spec: {template: {spec: {volumes: [{name: web, configMap: {name: web}}]}}}";
+                        spec: {template: {spec: {containers: [{name: web, envFrom: [{configMapRef: {name: web}}]}]}}}";
         team.repository.write("web/workload.yaml", workload);
         team.repository.write("web/map.yaml", config_map("web", "text: old"));
         let spec = "chart: {url: 'file://../web'}, targetNamespace: apps, values: {variables: {TAG: a}}";

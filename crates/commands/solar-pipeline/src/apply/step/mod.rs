@@ -210,6 +210,10 @@ fn decide_content(
     if flags.overwrite {
         overwritten.extend(names(&added));
         removed.append(&mut added);
+        // Removing its fields one by one would leave an empty map, which still differs from git.
+        if object["spec"].get("helm").is_some() && is_release && wanted["spec"].get("helm").is_none() {
+            removed.push(vec!["spec".to_owned(), "helm".to_owned()]);
+        }
     }
     if fields::get(object, &PAUSE_MARK).is_some() && fields::get(&applied, &PAUSE_MARK).is_none() {
         removed.push(PAUSE_MARK.map(str::to_owned).into());
