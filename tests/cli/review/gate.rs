@@ -102,8 +102,8 @@ fn a_thaw_starts_from_the_first_revision_of_a_release_that_the_freeze_has_added(
     repository.replace("web/map.yaml", "text: a", "text: b");
     repository.commit("Edit");
     repository.git(&["revert", "--no-commit", "HEAD"]);
-    application(&repository, "shop", json!({}));
-    application(&repository, "staged", json!({ "rollout": { "firstInstall": "Staged" } }));
+    application(&repository, "shop", json!({ "rollout": { "firstInstall": "AtOnce" } }));
+    application(&repository, "staged", json!({ "defaults": "Safe" }));
     repository.commit("Add two applications");
     repository.replace("shop/map.yaml", "text: a", "text: c");
     repository.commit("Edit");

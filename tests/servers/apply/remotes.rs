@@ -140,8 +140,8 @@ fn a_commit_fails_while_its_files_are_as_before_whatever_the_messages_say() {
         team.repository.git(&["merge", "--no-ff", "topic", "-m", "Merge"]);
         team.repository.git(&["rev-parse", "HEAD"])
     };
-    merge("a.txt", "old", "Add");
     team.push(1);
+    merge("a.txt", "old", "Add");
     team.apply("").gives(0, &[]);
     let change = merge("a.txt", "new", "Change");
     for (file, text, message, is_reverted) in [

@@ -140,6 +140,9 @@ fn stages_must_be_complete_and_their_exceptions_are_named() {
         command(&git.sim, &["undo"]).await.unwrap();
         git.expect(&run, 1, "Withdrawn").await;
         git.target("r-3", "running").merge(0, "Targets: succeeded").await;
+        git.spec("web", json!({ "maxUninstalls": 1 }))
+            .merge(1, "undone. That began before this commit")
+            .await;
     });
 }
 
@@ -235,6 +238,7 @@ fn a_removal_needs_a_report_or_an_heir() {
         git.edit("web", &json!({ "metadata": { "name": "shop" } }))
             .merge(0, "shop: succeeded (2 installed)")
             .await;
+        git.spec("db", ring("c")).merge(3, "confirm-removal").await;
         git.files.remove("db");
         git.merge(3, "confirm-removal").await;
     });

@@ -142,8 +142,12 @@ impl Board {
         report
             .items
             .extend(scope.releases.iter().map(|it| (format!("Release {it}"), release::judge(view, it))));
-        report.items.extend(target::judge(view, &scope.targets).map(|it| ("Targets".to_owned(), it)));
-        let others = snapshot.cache.releases.iter().filter(|it| !scope.releases.contains(&it.meta.name));
+        let targets = target::judge(view, &scope.targets);
+        // A failure on a followed Target is not unrelated.
+        let has_notes = targets.as_ref().is_none_or(|it| !it.verdict.is_failure());
+        report.items.extend(targets.map(|it| ("Targets".to_owned(), it)));
+        let others =
+            snapshot.cache.releases.iter().filter(|it| has_notes && !scope.releases.contains(&it.meta.name));
         report.notes.extend(others.filter_map(|it| release::note(view, it)));
         // Such an object may be the correction of a failure.
         let mut changed = subject.objects.keys().filter_map(objects::watched);

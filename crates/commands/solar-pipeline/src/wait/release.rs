@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::ReleaseStatus;
 use solar_api::conditions::{
@@ -142,6 +143,11 @@ fn by_targets(view: &View<'_>, release: &ObjectName, effect: Option<&Effect>) ->
     }
 }
 
+/// Returns when the controller last saw new content or a new version.
+fn last_edit(status: &ReleaseStatus) -> Option<Timestamp> {
+    status.changes.as_ref().and_then(|it| it.content.time.clone().max(it.version.time.clone())).map(|it| it.0)
+}
+
 /// Returns the result on the Targets of `release`.
 fn delivered(view: &View<'_>, release: &CachedRelease, status: &ReleaseStatus) -> Item {
     let name = &release.meta.name;
@@ -151,9 +157,7 @@ fn delivered(view: &View<'_>, release: &CachedRelease, status: &ReleaseStatus) -
             if view.wanted(release).is_none_or(|wanted| wanted == it.revision)
                 && it.inputs == rollout::delivery_inputs(view.cache(), release) =>
         {
-            let edited =
-                status.changes.as_ref().and_then(|it| it.content.time.clone().max(it.version.time.clone()));
-            let (began, mut groups) = (view.subject.time.or(edited.map(|it| it.0)), it.groups.clone());
+            let (began, mut groups) = (view.subject.time.or(last_edit(status)), it.groups.clone());
             // A cluster that has fallen silent since may have been cut off by the change.
             for group in
                 groups.iter_mut().filter(|it| it.since.as_ref().is_some_and(|it| Some(it.0) >= began))
@@ -171,6 +175,7 @@ fn held(view: &View<'_>, status: &ReleaseStatus, item: &Item) -> WaitState {
     let Some(hold) = condition::find(&status.conditions, deliverable::TYPE) else { return WaitState::Done };
     match Need::of(&hold.reason) {
         _ if hold.reason == deliverable::NOT_ACCEPTED => WaitState::Failing(describe(hold)),
+        Some(Need::Confirmation) => WaitState::Waiting(describe(hold)),
         _ if item.has_exceptions() => WaitState::Done,
         Some(need) if need.is_stuck() && !view.subject.has_new_access() => WaitState::Failing(describe(hold)),
         _ => WaitState::Waiting(describe(hold)),
@@ -194,6 +199,8 @@ fn judge_stored(view: &View<'_>, release: &CachedRelease, status: &ReleaseStatus
         _ if stages != WaitState::Done => stages,
         // Another object may be the correction, and the status may not show that yet.
         WaitState::Failed(why) if !is_written => WaitState::Failing(why),
+        // A hold says more about a wait than the Targets do.
+        verdict @ WaitState::Waiting(_) => held(view, status, &item).and(verdict),
         verdict => verdict.and(held(view, status, &item)),
     };
     let is_bound = view.cache().release_bindings.count(&IndexKey::Release(name.clone())) > 0;
@@ -206,6 +213,17 @@ fn judge_stored(view: &View<'_>, release: &CachedRelease, status: &ReleaseStatus
         && summary.is_some_and(|it| it.reason == installed::FAILED && view.is_older(it))
     {
         item.remarks.push(format!("It fails on clusters{OLDER}"));
+    }
+    let is_undone = status
+        .rollout
+        .as_ref()
+        .is_some_and(|it| it.target_edits.is_none() && rollout::withdrawal(it, &it.revision).is_some());
+    if is_undone
+        && last_edit(status)
+            .zip(view.subject.time)
+            .is_some_and(|(edit, run)| edit.as_second() < run.as_second())
+    {
+        item.remarks.push(format!("Its last change was undone{OLDER}"));
     }
     item.verdict = drift.map_or(WaitState::Done, WaitState::Failed).and(on_targets).and(reach);
     item

@@ -7,8 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::Value;
+use solar_api::ReleaseSpec;
 use solar_build::{Object, check};
 use solar_core::naming::object::ObjectName;
+use solar_core::rollout::Stages;
 
 use super::edits::key;
 use super::elsewhere;
@@ -33,20 +35,26 @@ pub(super) struct History {
     pub switches: Vec<usize>,
 }
 
-/// Returns `spec.rollout` of each Release among the `objects`.
-fn rollouts<'a>(objects: &'a [Object], namespace: &str) -> BTreeMap<ObjectName, &'a Value> {
+/// Returns the spec of each Release among the `objects`.
+fn specs<'a>(objects: &'a [Object], namespace: &str) -> BTreeMap<ObjectName, &'a Value> {
     let releases = objects.iter().filter(|it| check::own_kind(&it.value) == Ok(Some("Release")));
-    releases.map(|it| (name_of(it, namespace), &it.value["spec"]["rollout"])).collect()
+    releases.map(|it| (name_of(it, namespace), &it.value["spec"])).collect()
 }
 
-fn is_paused(rollout: Option<&Value>) -> bool {
-    rollout.is_some_and(|it| it["paused"] == true)
+fn is_paused(spec: Option<&Value>) -> bool {
+    spec.is_some_and(|it| it["rollout"]["paused"] == true)
+}
+
+/// Returns whether the first revision passes the stages, as `Safe` asks for.
+fn stages_first_install(spec: Value) -> bool {
+    let spec: ReleaseSpec = serde_json::from_value(spec).unwrap_or_default();
+    Stages::of_spec(spec.with_defaults().rollout.as_ref()).is_ok_and(|it| it.stages_first_install)
 }
 
 /// Returns the Releases that are paused in the `old` objects, and no longer in the `new` ones.
 pub(super) fn resumed(old: &[Object], new: &[Object], namespace: &str) -> Vec<ObjectName> {
-    let (old, mut new) = (rollouts(old, namespace), rollouts(new, namespace));
-    new.retain(|name, rollout| is_paused(old.get(name).copied()) && !is_paused(Some(rollout)));
+    let (old, mut new) = (specs(old, namespace), specs(new, namespace));
+    new.retain(|name, spec| is_paused(old.get(name).copied()) && !is_paused(Some(spec)));
     new.into_keys().collect()
 }
 
@@ -80,18 +88,18 @@ pub(super) fn find(
     let (mut by_distance, mut unknown) = (BTreeMap::<_, BTreeSet<_>>::new(), Vec::new());
     for name in releases {
         // `None` for a commit that cannot be built. That was never applied, so it has not ended the pause.
-        let mut rollout = |distance: usize| {
+        let mut spec = |distance: usize| {
             let objects = built.entry(distance).or_insert_with(|| build(history.commits.get(distance)?));
-            Some(rollouts(objects.as_ref()?, namespace).get(&name).copied().cloned().unwrap_or_default())
+            Some(specs(objects.as_ref()?, namespace).get(&name).copied().cloned().unwrap_or_default())
         };
-        let before = last_unpaused(&history.switches, |it| rollout(it).is_none_or(|it| is_paused(Some(&it))));
+        let before = last_unpaused(&history.switches, |it| spec(it).is_none_or(|it| is_paused(Some(&it))));
         let installed = before.and_then(|before| {
-            if !rollout(before)?.is_null() {
+            if !spec(before)?["rollout"].is_null() {
                 return Some(before);
             }
             // A pause only stops the first revision of a Release if that is staged.
-            let (first, rollout) = (0..before).rev().find_map(|it| Some((it, rollout(it)?)))?;
-            Some(if rollout["firstInstall"] == "Staged" { before } else { first })
+            let (first, spec) = (0..before).rev().find_map(|it| Some((it, spec(it)?)))?;
+            Some(if stages_first_install(spec) { before } else { first })
         });
         match installed {
             Some(distance) => by_distance.entry(distance).or_default().extend([name]),
