@@ -209,6 +209,15 @@ pub async fn execute_with(
     clock: &Clock,
     print: impl FnOnce(&str),
 ) -> Result<u8, String> {
+    Box::pin(answer(command, client, clock, print)).await
+}
+
+async fn answer(
+    command: &RolloutCommand,
+    client: &Client,
+    clock: &Clock,
+    print: impl FnOnce(&str),
+) -> Result<u8, String> {
     let subject =
         async |release: &ReleaseArgs| Subject::read(client, release.name(client.default_namespace())?).await;
     let give = async |rollout: &RolloutArgs, mut order: Order| {
@@ -217,7 +226,7 @@ pub async fn execute_with(
         if let Order::Undo { to: Some(to), .. } = &mut order {
             *to = subject.revision(to).await?;
         }
-        let edit = Box::pin(subject.prepare(&order, expected.as_deref(), clock.wall())).await?;
+        let edit = subject.prepare(&order, expected.as_deref(), clock.wall()).await?;
         subject.apply(&edit).await.map_err(|problem| subject.refusal(&problem))?;
         Ok::<_, String>(effect(&edit))
     };

@@ -7,10 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde_json::Value;
-use solar_api::ReleaseSpec;
+use solar_api::{FirstInstall, ReleaseSpec};
 use solar_build::{Object, check};
 use solar_core::naming::object::ObjectName;
-use solar_core::rollout::Stages;
 
 use super::edits::key;
 use super::elsewhere;
@@ -48,7 +47,7 @@ fn is_paused(spec: Option<&Value>) -> bool {
 /// Returns whether the first revision passes the stages, as `Safe` asks for.
 fn stages_first_install(spec: Value) -> bool {
     let spec: ReleaseSpec = serde_json::from_value(spec).unwrap_or_default();
-    Stages::of_spec(spec.with_defaults().rollout.as_ref()).is_ok_and(|it| it.stages_first_install)
+    spec.with_defaults().rollout.as_ref().is_some_and(|it| it.first_install == Some(FirstInstall::Staged))
 }
 
 /// Returns the Releases that are paused in the `old` objects, and no longer in the `new` ones.
