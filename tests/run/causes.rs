@@ -654,7 +654,13 @@ fn a_crd_without_the_cause_is_named_and_causes_no_writes() {
         .await;
         tokio::time::sleep(Duration::from_secs(30)).await;
         sim.server.reset_requests();
-        sim.patch("targets", "fleet", "lab", json!({ "metadata": { "labels": { "any": "change" } } })).await;
+        sim.patch(
+            "targets",
+            "fleet",
+            "lab",
+            json!({ "metadata": { "annotations": { solar_api::names::RECONCILE_ANNOTATION: "now" } } }),
+        )
+        .await;
         tokio::time::sleep(Duration::from_secs(30)).await;
         assert_eq!(sim.server.count_requests(Verb::Patch, "targets"), 1);
         let causes = run(&sim, &["status"]).await["causes"].to_string();

@@ -165,9 +165,9 @@ fn reconciles_without_effect_are_a_problem() {
         let sim = Simulation::new();
         sim.install_examples();
         sim.until("all Targets are ready", Simulation::all_ready).await;
-        // No Profile selects this label.
+        // The reason of a suspension wakes a Target, but means nothing while it is not suspended.
         for number in 0..20 {
-            let change = json!({ "metadata": { "labels": { "number": number.to_string() } } });
+            let change = json!({ "metadata": { "annotations": { solar_api::names::SUSPEND_REASON_ANNOTATION: number.to_string() } } });
             sim.patch("targets", "fleet", "edge-1", change).await;
             tokio::time::sleep(Duration::from_secs(1)).await;
         }

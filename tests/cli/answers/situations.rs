@@ -192,7 +192,7 @@ pub fn of_hold(reason: DeliverableReason) -> Situation {
             },
             Answer { reason: "Held", workloads: "3 behind", columns: "Behind 0/3", ..HELD },
         ),
-        // `status` takes the removal for a mistake. `wait` and the rollout only follow the Targets that are still bound.
+        // `status` takes the removal for a mistake. The rollout only follows the Targets that are still bound.
         DeliverableReason::RemovalUnconfirmed => {
             (
                 "removal",
@@ -208,7 +208,6 @@ pub fn of_hold(reason: DeliverableReason) -> Situation {
                     status: 1,
                     rollout_status: Some(0),
                     check: Check::NotNeeded,
-                    wait: 0,
                     ..NEEDS_PERSON
                 },
             )

@@ -157,7 +157,7 @@ fn a_plan_names_each_release_that_a_freeze_does_not_stop() {
         .lacks("does not stop Release web")
         .lacks("does not stop Release slow");
     repository.replace("defaults.yaml", r#""paused":true,"#, "");
-    plan(&repository, "").is(1, &["the pause of fleet/web ends"]).lacks("freeze");
+    plan(&repository, "").is(1, &["the pause of fleet/slow, fleet/web ends"]).lacks("freeze");
 }
 
 #[test]
