@@ -93,8 +93,10 @@ async fn stays(sim: &Simulation, time: Duration, replicas: &[u64]) {
 fn an_edit_of_all_targets_rests_and_then_passes_the_stages_and_each_batch_soaks() {
     on_paused_time(|| async {
         let sim = usual(rules(), json!({})).await;
+        let before = versions(&sim);
         set(&sim, ALL, json!({ "size": 2 })).await;
         stays(&sim, DELAY.saturating_sub(MOMENT), &[1, 1, 1]).await;
+        assert_eq!(versions(&sim), before, "no chart before the turn");
         assert_eq!((edited(&sim), reason(&sim, "RolledOut")), (vec![true; 3], "Progressing".into()));
         pass(2 * MOMENT).await;
         expect(&sim, "Soaking", &[2, 1, 1]);
@@ -103,6 +105,7 @@ fn an_edit_of_all_targets_rests_and_then_passes_the_stages_and_each_batch_soaks(
         pass(3 * MOMENT).await;
         expect(&sim, "Complete", &[2, 2, 2]);
         assert_eq!((edited(&sim), reason(&sim, "Installed")), (vec![false; 3], "UpToDate".into()));
+        assert_eq!(versions(&sim), before.iter().map(|it| it + 1).collect::<Vec<_>>());
 
         // The stable content is still that of the spec, so a revert returns at once.
         let stable = revision(&sim);
@@ -317,6 +320,22 @@ fn a_record_that_cannot_be_read_holds_the_workload_until_its_next_batch() {
         edit(&sim, json!({ "values": { "image": "next" } })).await;
         pass(ROLLOUT).await;
         expect(&sim, "Complete", &[1, 7, 7]);
+    });
+}
+
+#[test]
+fn a_release_without_stages_gets_an_edit_at_once_while_its_neighbour_waits() {
+    on_paused_time(|| async {
+        let mut web = stages(json!({}), json!({}));
+        json_patch::merge(&mut web, &rules());
+        let mut git = Pipeline::new(ALL, web).await;
+        git.release("api").spec("api", rules()).spec("web", json!({ "rollout": { "paused": true } }));
+        git.merge(0, "api: succeeded").await;
+        git.spec("r-1", json!({ "userdata": { "mistake": "no such host" } })).apply().await;
+        pass(DELAY).await;
+        let state = |name| git.sim.condition("Release", "fleet", name, "Installed").unwrap().1;
+        assert_eq!(["api", "web"].map(state), ["Failed", "Installing"]);
+        assert_eq!(edited(&git.sim), [false, true, false]);
     });
 }
 

@@ -193,6 +193,11 @@ impl InstalledRelease {
         Some(values::to_text(&values::of_entry(&entry, &JsonObject::new()).ok()??))
     }
 
+    /// Returns the hash of the userdata from which it has taken values, if that is known.
+    pub(crate) fn userdata(&self) -> Option<PayloadHash> {
+        self.taken.as_ref()?.userdata
+    }
+
     /// Returns the entry that leaves the workload as it is, in a chart with this `userdata`.
     pub fn held(&self, userdata: PayloadHash) -> api::BootstrapRelease {
         let mut entry = self.entry();

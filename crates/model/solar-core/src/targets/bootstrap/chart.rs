@@ -240,6 +240,9 @@ pub(crate) fn plan(
     if let Some(excess) = view.target.excess {
         return BootstrapState::Oversized(excess);
     }
+    if let Some(last) = wait.is_none().then(|| until_turn(view, owned, registry, past, parts)).flatten() {
+        return last;
+    }
     let NextChart { entries, removed, absent, dropped, .. } = parts.next;
     let with = |userdata| {
         let is_superseded = userdata != view.target.userdata || parts.release_charts.is_superseded();
@@ -260,6 +263,41 @@ pub(crate) fn plan(
         | (state, None) => state,
         (_, Some(wait)) => BootstrapState::Waits(wait.clone()),
     }
+}
+
+/// Returns the last pushed chart while an edit of the userdata waits for its turn, if no workload would get anything new from the next.
+fn until_turn(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: &CachedRegistry,
+    past: &Past,
+    Parts { releases, release_charts, next }: Parts<'_>,
+) -> Option<BootstrapState> {
+    if !releases.accepted.iter().any(|it| it.awaits_turn(view, past)) {
+        return None;
+    }
+    let installs = &past.pushed_task()?.installs;
+    let userdata =
+        installs.iter().find_map(InstalledRelease::userdata).filter(|it| *it != view.target.userdata)?;
+    let last = |name: &str| installs.iter().find(|it| *it.name == *name);
+    if !releases.accepted.iter().all(|it| last(it.unique_name()).is_some_and(|last| it.input.is_in(last))) {
+        return None;
+    }
+    // The next chart would hold these very values, which the last one takes from its own userdata.
+    let mut entries = next.entries.clone();
+    for (name, entry) in &mut entries {
+        entry.held_values = last(name)?.entry().held_values;
+    }
+    let NextChart { removed, absent, dropped, .. } = next;
+    let input = Input {
+        entries: &entries,
+        removed,
+        absent,
+        dropped,
+        userdata,
+        is_superseded: release_charts.is_superseded(),
+    };
+    Some(of_input(view, owned, registry, past, &input)).filter(BootstrapState::is_pushed)
 }
 
 /// What a chart is made of. The first four fields are those of [`NextChart`].
