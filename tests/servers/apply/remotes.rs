@@ -62,6 +62,19 @@ fn an_overtaken_job_succeeds_and_is_followed_without_a_change_of_its_refs() {
 }
 
 #[test]
+fn a_clone_from_before_a_revert_fetches_it_and_fails() {
+    let Some(mut team) = begin("old-clone") else { return };
+    team.repository.write("a.txt", "new");
+    team.repository.commit("Change");
+    team.clone_as("old", &[]);
+    team.job("old", APPLY).gives(0, &[]);
+    team.repository.git(&["revert", "--no-edit", "HEAD"]);
+    team.clone_as("new", &[]);
+    team.job("new", APPLY).gives(0, &[]);
+    team.job("old", "wait --timeout 0").gives(1, &["reverted"]);
+}
+
+#[test]
 fn a_reset_branch_is_refused_although_the_clone_and_other_refs_keep_the_commit() {
     for branch in ["main", "production"] {
         let Some(mut team) = begin(&format!("reset-{branch}")) else { return };

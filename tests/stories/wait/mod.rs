@@ -153,9 +153,61 @@ fn an_excused_target_that_is_suspended_is_named_with_the_command_that_resumes_it
         let mut git = Pipeline::new(&["c-1", "r-1", "r-2"], web).await;
         let suspend = json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: "true" } } });
         git.edit("r-2", &suspend).merge(0, "The Target is suspended").await;
-        let run =
-            git.spec("web", replicas(2)).merge(0, "excused on fleet/r-2: The stages have gone on").await;
+        let run = git.spec("web", replicas(2)).merge(0, "excused on fleet/r-2: It is within maxSilent").await;
         git.expect(&run, 0, "`solar-controller resume fleet/r-2`").await;
+    });
+}
+
+#[test]
+fn a_complete_rollout_does_not_excuse_a_suspended_target_that_a_new_selector_adds() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(TWO, stages(json!({}), json!({ "minTargets": 0 }))).await;
+        git.spec("web", ring("c")).merge(0, "(1 installed)").await;
+        let suspend = |it: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: it } } });
+        git.sim.patch("targets", "fleet", "r-1", suspend("true".into())).await;
+        let all = json!({ "targetSelector": { "matchLabels": null } });
+        let run = git.spec("web", all).merge(3, "waiting on fleet/r-1: The Target is suspended").await;
+        git.sim.patch("targets", "fleet", "r-1", suspend(Value::Null)).await;
+        git.expect(&run, 0, "(2 installed)").await;
+    });
+}
+
+#[test]
+fn a_complete_rollout_does_not_excuse_a_cluster_that_falls_silent_afterwards() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
+        let run = git.spec("web", replicas(2)).merge(0, "2 installed").await;
+        label(&git.sim, "r-1", SIMULATE_LABEL, "silent").await;
+        pass(Duration::from_mins(20)).await;
+        git.expect(&run, 3, "waiting on fleet/r-1: The Target is silent").await;
+    });
+}
+
+#[test]
+fn a_target_without_an_agent_is_followed_until_its_chart_is_pushed_although_others_report() {
+    on_paused_time(|| async {
+        let mut git = Pipeline::new(&["c-1"], json!({})).await;
+        git.target("n-1", "silent")
+            .edit("n-1", &json!({ "metadata": { "labels": { SIMULATE_LABEL: null } } }));
+        git.merge(0, "not confirmed on fleet/n-1").await;
+        let chart = |git: &Pipeline| {
+            git.sim.server.get_object("Target", "fleet", "n-1").unwrap()["status"]["chartURL"].take()
+        };
+        let before = chart(&git);
+        git.sim.server.set_faults(FaultPlan::new().decide(|request| {
+            if request.verb.is_write() && request.name.starts_with("render-tgt-n-1") {
+                Fault::Refuse
+            } else {
+                Fault::None
+            }
+        }));
+        let run = git.spec("web", replicas(2)).apply().await;
+        assert_ne!(git.follow(&run, Duration::from_mins(1)).await.unwrap().exit_code(), 0);
+        assert_eq!(chart(&git), before);
+        git.sim.server.set_faults(FaultPlan::new());
+        pass(Duration::from_mins(10)).await;
+        git.expect(&run, 0, "(1 installed, 1 not confirmed)").await;
+        assert_ne!(chart(&git), before);
     });
 }
 

@@ -97,9 +97,7 @@ impl Ancestry {
                     && it.progress == Progress::Finished
             };
             let (needs_others, mut within) = (!record.runs.iter().any(is_finished), BTreeSet::new());
-            if needs_others {
-                fetch_later(checkout, record).await?;
-            }
+            fetch_later(checkout, record).await?;
             for other in recorded.into_iter().filter(|_| needs_others) {
                 within
                     .extend((checkout.contains(other, &commit).await? == Some(true)).then(|| other.clone()));

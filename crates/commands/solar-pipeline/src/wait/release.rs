@@ -164,7 +164,13 @@ fn delivered(view: &View<'_>, release: &CachedRelease, status: &ReleaseStatus) -
             {
                 DeliveryResult::Waiting.as_str().clone_into(&mut group.result);
             }
-            Item::of(it.installed, groups, view.subject.has_new_access())
+            let lacks_reports =
+                groups.iter().any(|it| DeliveryResult::of_group(it) == DeliveryResult::NotConfirmed);
+            let mut item = Item::of(it.installed, groups, view.subject.has_new_access());
+            if lacks_reports && release.rollout.is_none() {
+                item.verdict = item.verdict.and(target::without_reports(view, name));
+            }
+            item
         }
         _ => WaitState::Waiting(UNPROCESSED.to_owned()).into(),
     }
@@ -262,7 +268,7 @@ pub(super) fn judge(view: &View<'_>, name: &ObjectName) -> Item {
     item
 }
 
-/// Says what is wrong with a Release that is not followed.
+/// Returns a note about the failure of a Release that `wait` does not follow.
 pub(super) fn note(view: &View<'_>, release: &CachedRelease) -> Option<String> {
     let (name, status) = (&release.meta.name, release.status.get());
     // Only the Targets could add to the status of a Release without a result, and they are many.

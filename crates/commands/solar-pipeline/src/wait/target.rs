@@ -19,7 +19,7 @@ use solar_core::targets::{self, CachedTarget};
 
 use super::item::Item;
 use super::objects::UNPROCESSED;
-use super::report::OLDER;
+use super::report::{OLDER, WaitState};
 use super::view::View;
 use crate::record::Key;
 
@@ -122,6 +122,20 @@ pub(super) fn judge(view: &View<'_>, names: &BTreeSet<ObjectName>) -> Option<Ite
     is_any.then(|| Item::of(results.installed, results.groups(usize::MAX), view.subject.has_new_access()))
 }
 
+/// Returns the result of `target` for one `release`, and whether it may still have to remove that.
+fn of_workload(view: &View<'_>, target: &CachedTarget, release: &ObjectName) -> (Found, bool) {
+    let (name, mut status) = (&target.meta.name, target.status.get());
+    // A chart path may have a shortened name.
+    let path = |it: &ObjectName| layout::release_repository(&name.namespace, it);
+    let is_own = |it: &str| path(&target_name(it, "")) == path(release);
+    status.held.retain(|it| is_own(&it.release));
+    status.leaving.retain(|it| is_own(it));
+    status.edited.clear();
+    let facts = facts(view, target, &status);
+    let may_remove = !status.leaving.is_empty() || !facts.is_current && !target.suspended;
+    (decide(name, &status, facts), may_remove)
+}
+
 /// Returns the results of a `release` whose own status has none: it is pruned, or has neither stages nor reports.
 pub(super) fn of_release<'a>(
     view: &View<'a>,
@@ -140,23 +154,31 @@ pub(super) fn of_release<'a>(
     }
     let is_meant = |it: &&CachedTarget| namespaces.contains(&*it.meta.name.namespace) && !it.meta.terminating;
     for target in cache.targets.iter().map(AsRef::as_ref).filter(is_meant) {
-        let (name, mut status) = (&target.meta.name, target.status.get());
-        // A chart path may have a shortened name.
-        let path = |it: &ObjectName| layout::release_repository(&name.namespace, it);
-        let is_own = |it: &str| path(&target_name(it, "")) == path(release);
-        status.held.retain(|it| is_own(&it.release));
-        status.leaving.retain(|it| is_own(it));
-        status.edited.clear();
-        let facts = facts(view, target, &status);
-        if bound.contains(name) && status.had_reported {
+        let (name, (found, may_remove)) = (&target.meta.name, of_workload(view, target, release));
+        if bound.contains(name) && target.had_reported {
             // The Release has yet to count this report.
             results.add(name, (Waiting, UNPROCESSED.to_owned()));
-        } else if bound.contains(name) || !status.leaving.is_empty() || !facts.is_current && !target.suspended
-        {
-            results.add(name, decide(name, &status, facts));
+        } else if bound.contains(name) || may_remove {
+            results.add(name, found);
         }
     }
     results
+}
+
+/// Judges the Targets of `release` that have never reported. Without stages, the Release does not hear when their charts are pushed.
+pub(super) fn without_reports(view: &View<'_>, release: &ObjectName) -> WaitState {
+    let (cache, mut results) = (view.cache(), DeliveryResults::default());
+    let bindings =
+        || cache.release_bindings.by(&IndexKey::Release(release.clone())).filter(|it| !it.is_refused());
+    if let Some(why) =
+        view.unconfirmed("A Target without a report", bindings().map(|it| &*it.target.namespace))
+    {
+        return WaitState::Waiting(why);
+    }
+    for target in bindings().filter_map(|it| cache.targets.get(&it.target)).filter(|it| !it.had_reported) {
+        results.add(&target.meta.name, of_workload(view, target, release).0);
+    }
+    Item::of(results.installed, results.groups(1), view.subject.has_new_access()).verdict
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! `status.delivery`: the result on each Target of a Release. A pipeline needs nothing else, so a team need not read the Targets.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
@@ -96,8 +97,8 @@ enum Straggler {
     Skipped,
     /// It has passed `gate: Rendered`.
     Rendered,
-    /// It is silent or suspended.
-    Absent,
+    /// It is silent or suspended. With its position among such Targets of its stage, and `maxSilent`.
+    Absent(usize, usize),
     /// It fails. With the failed Targets of its stage, and `maxFailed`.
     Failing(usize, usize),
     Other,
@@ -109,9 +110,9 @@ impl Straggler {
         match self {
             Self::Skipped => Some("It is skipped"),
             Self::Rendered => Some("Its stage has gate: Rendered"),
-            Self::Absent => Some("The stages have gone on without it"),
+            Self::Absent(position, budget) if position < budget => Some("It is within maxSilent"),
             Self::Failing(failed, budget) if failed <= budget => Some("It is within maxFailed"),
-            Self::Failing(..) | Self::Other => None,
+            Self::Absent(..) | Self::Failing(..) | Self::Other => None,
         }
     }
 }
@@ -229,9 +230,16 @@ impl Roster {
         for at in failing.filter_map(|(name, _)| stage_of(name)) {
             failed[at] += 1;
         }
-        for (name, (result, why)) in found.iter_mut().filter(|(_, it)| it.0 >= DeliveryResult::Waiting) {
-            let delivery = self.entries.get(*name).and_then(|it| it.delivery.as_ref());
-            let Some((at, delivery)) = stage_of(name).zip(delivery) else { continue };
+        let delivery_of = |name: &ObjectName| self.entries.get(name)?.delivery.as_ref();
+        let mut open: Vec<_> = found.iter_mut().filter(|(_, it)| it.0 >= DeliveryResult::Waiting).collect();
+        // `maxSilent` covers the latest absences first. A pipeline accepts a silence that is older than its commit anyway.
+        open.sort_by_cached_key(|(name, _)| {
+            let since = cache.targets.get(name).and_then(|it| silent_since(it, delivery_of(name)));
+            Reverse(since.unwrap_or(Timestamp::MAX))
+        });
+        let mut absent = vec![0; stages.list.len()];
+        for (name, (result, why)) in open {
+            let Some((at, delivery)) = stage_of(name).zip(delivery_of(name)) else { continue };
             let (stage, total) = (&stages.list[at], self.stages.get(at).map_or(0, |it| it.all.len()));
             let straggler = if skipped.contains(*name) {
                 Straggler::Skipped
@@ -243,7 +251,8 @@ impl Roster {
             {
                 Straggler::Rendered
             } else if delivery.contact.has_stopped() || delivery.state == State::Suspended {
-                Straggler::Absent
+                absent[at] += 1;
+                Straggler::Absent(absent[at] - 1, stage.max_silent.of(total))
             } else {
                 Straggler::Other
             };
@@ -265,11 +274,13 @@ mod tests {
     use super::Straggler::{Absent, Failing, Other, Rendered, Skipped};
 
     #[test]
-    fn a_complete_rollout_excuses_failures_only_within_their_budget() {
+    fn a_complete_rollout_excuses_failures_and_absences_only_within_their_budgets() {
         for (straggler, expected) in [
             (Skipped, true),
             (Rendered, true),
-            (Absent, true),
+            (Absent(0, 1), true),
+            (Absent(1, 1), false),
+            (Absent(0, 0), false),
             (Failing(1, 1), true),
             (Failing(2, 1), false),
             (Failing(1, 0), false),
