@@ -274,7 +274,7 @@ fn held(target: &CachedTarget, release: Option<&ObjectName>) -> impl Iterator<It
     })
 }
 
-/// Returns the removals that `args` mean: those that wait for a confirmation, or may do so after their delay.
+/// Returns the removals that `args` select. Each waits for a confirmation, or may need one after its delay.
 fn removals(args: &ConfirmRemovalArgs, release: Option<&ObjectName>, targets: &[CachedTarget]) -> Removals {
     let mut all = Removals::new();
     for target in targets {

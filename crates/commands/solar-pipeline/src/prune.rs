@@ -1,4 +1,4 @@
-//! Decides which members a prune spares: those that the files lack, but that nobody has deleted. `apply` and `plan` both ask here.
+//! Decides which members a prune spares, for `apply` and for `plan`. A spared member is missing from the files, but was not deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -10,7 +10,7 @@ use crate::render::Occasion;
 use crate::shared::content;
 use crate::{Charts, Job, Side};
 
-/// One input of Helm, with room for its result. Cases share it, so the result is dropped with the last one that needs it.
+/// One input of Helm, with room for its result. Cases share it, and the last case drops the result.
 pub(crate) struct Input<'a, T> {
     pub side: &'a Side,
     pub occasion: Occasion,

@@ -15,19 +15,6 @@ use super::scope::{self, Scope};
 use super::view::View;
 use super::{release, target};
 
-/// The kinds that are watched in each namespace.
-const KINDS: [&str; 9] = [
-    "Component",
-    "ComponentVersion",
-    "Profile",
-    "ReferenceGrant",
-    "Registry",
-    "RegistryBinding",
-    "Release",
-    "ReleaseBinding",
-    "Target",
-];
-
 /// Why there is no result.
 #[derive(Clone, Debug)]
 pub(super) enum Blind {
@@ -80,7 +67,7 @@ impl Board {
             all.insert(name.namespace.clone());
         }
         for namespace in &all {
-            for kind in KINDS {
+            for kind in solar_build::check::EDITABLE.into_iter().chain(["Component"]) {
                 self.watches.add(kind, namespace);
             }
         }

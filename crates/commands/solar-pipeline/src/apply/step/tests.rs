@@ -78,7 +78,7 @@ fn git_only_wins_over_a_patch_if_the_manifest_has_changed() {
 #[test]
 fn an_edit_of_settings_only_writes_the_fields_that_it_changes() {
     let before = "values: {a: 1}, helm: {timeout: 1m, test: true}";
-    // The edit and the patch lie over `before`. The last column has the overwritten fields, and those that still differ.
+    // The edit and the patch are merged into `before`. The last column lists the overwritten fields and the remaining differences.
     for (patch, edit, after, expected) in [
         ("values: {a: 2}", "priority: 1", "values: {a: 2}, priority: 1", "|values.a"),
         ("values: {a: ~, b: 2}", "priority: 1", "values: {b: 2}, priority: 1", "|values.a values.b"),

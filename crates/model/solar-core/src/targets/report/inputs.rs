@@ -15,7 +15,7 @@ use crate::store::table::IndexKey;
 use crate::targets::base::cached::CachedTarget;
 use crate::targets::base::view::View;
 
-/// Returns a hash of the inputs of `target` for each namespace, so that a reader can compare those that it may read.
+/// Returns a hash of the inputs of `target` for each namespace. A reader compares the namespaces that it may read.
 ///
 /// Unless the Target `had_reported`, its Releases without stages do not follow it. Their content then counts, too.
 pub fn inputs(cache: &Cache, target: &CachedTarget, had_reported: bool) -> BTreeMap<String, String> {
