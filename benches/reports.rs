@@ -304,8 +304,8 @@ fn edits(targets: usize) {
         let (after, peak) = (counts(), memory(program.id(), "VmHWM:"));
         let [writes, charts] = [after.0 - before.0, after.1 - before.1].map(|it| it / all);
         println!(
-            "{what}: {time:.1?}, {writes:.2} writes and {charts:.2} charts per Target, {} new revisions, peak {peak:.0} MiB",
-            after.2 - before.2
+            "{what}: {time:.1?}, {writes:.2} writes and {charts:.2} charts per Target, from {} to {} stored revisions, peak {peak:.0} MiB",
+            before.2, after.2
         );
     };
     let edit_all = |patch: Value| {
@@ -313,16 +313,16 @@ fn edits(targets: usize) {
             cluster.patch(&cluster.fleet(&format!("targets/{name}")), &patch);
         }
     };
-    for number in 1..=2 {
-        let change = json!({ "spec": { "values": { "a": number } } });
-        measure("a change of the Release", true, &|| cluster.patch(&path, &change));
-    }
     measure("a label that changes no value", false, &|| {
         edit_all(json!({ "metadata": { "labels": { "unused": "a" } } }));
     });
-    measure("an edit of all userdata", true, &|| {
-        edit_all(json!({ "spec": { "userdata": { "proxy": "new" } } }));
-    });
+    for number in 1..=3 {
+        let change = json!({ "spec": { "values": { "a": number } } });
+        measure("a change of the Release", true, &|| cluster.patch(&path, &change));
+        measure("an edit of all userdata", true, &|| {
+            edit_all(json!({ "spec": { "userdata": { "proxy": format!("new-{number}") } } }));
+        });
+    }
 }
 
 /// Reports that the cluster of `target` has its newest charts, or fails with them.
