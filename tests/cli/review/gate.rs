@@ -50,7 +50,8 @@ fn routine_commits_pass() {
     for number in 0..6 {
         add_cluster(&repository, &format!("south-{number}"));
     }
-    merge(&repository, &["6 to install", "host: south-5", "ConfigMap map is created, as above"]);
+    merge(&repository, &["6 to install", "host: south-5", "ConfigMap map is created, as above"])
+        .lacks("bypass");
     application(&repository, "shop", json!({}));
     merge(&repository, &["9 to install"]).lacks("NOT RENDERED");
     repository.replace("fleet/targets/a.yaml", r#""site":"a""#, r#""site":"moved""#);

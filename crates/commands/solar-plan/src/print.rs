@@ -62,6 +62,8 @@ pub(super) fn lines(groups: &Groups, with_settings: bool, terminal: Terminal) ->
         let (what, on) = (format!("{workload} (Release {release})"), counted(names.len(), "Target"));
         let when = match (&change.stage, change.stage_number) {
             (Some(name), Some(number)) => format!(", in stage {number}, {name}"),
+            // `--fail-on bypass` is about running workloads.
+            _ if change.bypasses_stages && change.action == Action::Install => ", at once".to_owned(),
             _ if change.bypasses_stages => ", at once: this bypasses the stages".to_owned(),
             _ if change.needs_confirmation => {
                 ", beyond maxUninstalls: this waits for `confirm-removal`".to_owned()
