@@ -282,16 +282,24 @@ impl Team {
         self.head = next;
     }
 
+    /// Returns whether a batch of production may start now.
+    fn is_open(&self) -> bool {
+        let web = release(&self.sim);
+        let (spec, state) = (&web["spec"]["rollout"], &web["status"]["rollout"]);
+        let mut approvals = spec["approvals"].as_array().into_iter().flatten();
+        let is_approved = !self.head.app.is_manual || approvals.any(|it| it["revision"] == state["revision"]);
+        is_approved && spec["paused"] != true
+    }
+
     /// Judges the charts in each of these `seconds`.
     async fn watch(&mut self, seconds: u32) {
+        // A batch can start between two steps of the same second, such as an approval and a pause.
+        if self.is_open() {
+            self.closed_for = 0;
+        }
         for _ in 0..seconds {
             pass(Duration::from_secs(1)).await;
-            let web = release(&self.sim);
-            let (spec, state) = (&web["spec"]["rollout"], &web["status"]["rollout"]);
-            let mut approvals = spec["approvals"].as_array().into_iter().flatten();
-            let is_approved =
-                !self.head.app.is_manual || approvals.any(|it| it["revision"] == state["revision"]);
-            self.closed_for = if is_approved && spec["paused"] != true { 0 } else { self.closed_for + 1 };
+            self.closed_for = if self.is_open() { 0 } else { self.closed_for + 1 };
             for target in TARGETS {
                 let values = values(&self.sim, target);
                 let own = ["image", "proxy"].map(|it| values[it].clone());
@@ -302,10 +310,8 @@ impl Team {
                     && values["simulatedFailure"].is_null()
                     && variant <= values["variants"].as_u64();
                 if target != TARGETS[0] && !(is_right && (is_known || is_in_turn)) {
-                    self.require(
-                        false,
-                        &format!("{target} gets {values} at {}: {state}", self.sim.server.now()),
-                    );
+                    let (now, state) = (self.sim.server.now(), self.state());
+                    self.require(false, &format!("{target} gets {values} at {now}: {state}"));
                 }
                 self.had.entry(target).or_default().extend((!is_known).then_some(own));
             }

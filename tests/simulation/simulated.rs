@@ -46,7 +46,7 @@ const PIPELINE_SEEDS: &[u64] = &[0, 1, 2, 27, 1011, 1_799_072_024_097];
 /// The same for the story of environments.
 const ENVIRONMENT_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5];
 const CHECK_SEEDS: &[u64] = &[0, 1, 2, 3];
-const LABEL_SEEDS: &[u64] = &[0, 1, 2, 3, 21];
+const LABEL_SEEDS: &[u64] = &[0, 1, 2, 3, 21, 1_799_485_952_016, 1_799_485_952_022];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
