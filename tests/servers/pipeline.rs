@@ -153,12 +153,13 @@ pub fn deleting_everything_leaves_no_objects_and_no_tags(kind: ServerKind) {
     delete_everything(&cluster, &program.log);
 }
 
-pub fn deleting_the_crds_finishes_and_leaves_no_tags(kind: ServerKind) {
+pub fn deleting_the_crds_finishes_and_keeps_all_tags(kind: ServerKind) {
     let Some(cluster) = TestCluster::without_crds(kind, "crds") else { return };
     cluster.install_crds();
     cluster.install_examples();
     let program = cluster.run("run", &[]);
     until_settled(&cluster, &program.log);
+    let tags = cluster.tags();
     let names = solar_api::crds().into_iter().filter_map(|crd| crd.metadata.name);
     let paths: Vec<_> =
         names.map(|name| format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}")).collect();
@@ -166,7 +167,7 @@ pub fn deleting_the_crds_finishes_and_leaves_no_tags(kind: ServerKind) {
         cluster.delete(path, "Background");
     }
     cluster.until("the CRDs are gone", Some(&program.log), || paths.iter().all(|path| cluster.is_gone(path)));
-    assert_eq!(cluster.tags(), BTreeSet::new());
+    assert_eq!(cluster.tags(), tags);
 }
 
 /// The controller recognizes the refusal for a CRD by its text, which a new version of Kubernetes could change.
@@ -198,9 +199,18 @@ pub fn a_dry_run_shows_that_a_namespace_or_a_crd_is_being_deleted(kind: ServerKi
     cluster.until("the namespace is closed", None, || answers("fleet") == closed);
     assert_eq!(answers("platform"), open);
 
+    let offers_create = || {
+        let served = cluster.runtime.block_on(api.served_with::<RenderArtifact>()).unwrap();
+        served
+            .iter()
+            .find(|it| it.name == "renderartifacts")
+            .map(|it| it.verbs.contains(&"create".to_owned()))
+    };
+    cluster.until("discovery lists the CRD", None, || offers_create() == Some(true));
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     cluster.delete(&format!("{crds}/renderartifacts.solar.opendefense.cloud"), "Background");
     cluster.until("the CRD is closed", None, || answers("platform") == closed);
+    cluster.until("discovery shows that, too", None, || offers_create() == Some(false));
 }
 
 /// The names of the objects of a kind whose controller is `owner`.
@@ -280,15 +290,16 @@ fn fleet_path(cluster: &TestCluster) -> String {
     format!("/api/v1/namespaces/{}", cluster.namespace("fleet"))
 }
 
-pub fn deleting_a_namespace_deletes_its_tags_if_the_credentials_are_in_another_namespace(kind: ServerKind) {
+pub fn deleting_a_namespace_finishes_and_keeps_all_tags(kind: ServerKind) {
     let Some((cluster, program)) = ready(kind, "whole") else { return };
-    assert!(!cluster.tags().is_empty());
+    let tags = cluster.tags();
+    assert!(!tags.is_empty());
     cluster.delete(&fleet_path(&cluster), "Background");
     cluster.until("the namespace is gone", Some(&program.log), || cluster.is_gone(&fleet_path(&cluster)));
-    assert_eq!(cluster.tags(), BTreeSet::new());
+    assert_eq!(cluster.tags(), tags);
 }
 
-pub fn artifacts_whose_secret_was_deleted_first_remain_and_report_it(kind: ServerKind) {
+pub fn a_namespace_is_deleted_without_its_secret_after_a_restart(kind: ServerKind) {
     let Some(cluster) = TestCluster::new(kind, "secret") else { return };
     let (fleet, platform) = (cluster.namespace("fleet"), cluster.namespace("platform"));
     // The Registry and its Secret are also in this namespace, and the Targets use them.
@@ -307,30 +318,12 @@ pub fn artifacts_whose_secret_was_deleted_first_remain_and_report_it(kind: Serve
     until_settled(&cluster, &program.log);
     let tags = cluster.tags();
     assert!(cluster.list("targets").iter().all(is_ready) && !tags.is_empty());
-    // This process would delete the tags with the Secret that it remembers.
+    // This process remembers the Secret.
     program.signal(test_bed::Signal::TERM);
     cluster.exit_code(&mut program);
     cluster.delete(&format!("{}/secrets/charts-push", fleet_path(&cluster)), "Background");
     cluster.delete(&fleet_path(&cluster), "Background");
     let program = cluster.run("again", &[]);
-    cluster.until("only artifacts are left, and each reports why", Some(&program.log), || {
-        let gone = USERS.iter().chain(&["rendertasks", "renderbindings"]);
-        let artifacts = cluster.list("renderartifacts");
-        gone.into_iter().all(|plural| cluster.list(plural).is_empty())
-            && artifacts.len() == tags.len()
-            && artifacts.iter().all(|it| {
-                let path = format!("renderartifacts/{}", name(it));
-                cluster.condition(&path, "OCICleanup").is_some_and(|[_, reason, message]| {
-                    reason == "AuthFailed" && message.contains("charts-push does not exist")
-                })
-            })
-    });
-    assert_eq!(cluster.tags(), tags);
-    // Nothing can be created in a terminating namespace, so the fix is a Registry in another one.
-    for artifact in cluster.list("renderartifacts") {
-        let patch = json!({ "spec": { "registryRef": { "name": "charts", "namespace": platform } } });
-        cluster.patch(&cluster.fleet(&format!("renderartifacts/{}", name(&artifact))), &patch);
-    }
     cluster.until("the namespace is gone", Some(&program.log), || cluster.is_gone(&fleet_path(&cluster)));
-    assert_eq!(cluster.tags(), BTreeSet::new());
+    assert_eq!(cluster.tags(), tags);
 }

@@ -228,7 +228,7 @@ fn changing_the_hostname_of_a_registry_needs_no_manual_cleanup() {
     });
 }
 
-/// The Secret of the Registry is deleted with the namespace, before the charts on the old hostname.
+/// The deletion of the charts on the old hostname is failing at that time.
 #[test]
 fn a_namespace_can_be_deleted_right_after_its_registry_got_another_hostname() {
     on_paused_time(|| async {
@@ -239,13 +239,10 @@ fn a_namespace_can_be_deleted_right_after_its_registry_got_another_hostname() {
         store.set_faults(|info| if info.host == REGISTRY { Fault::status(503, "") } else { Fault::None });
         sim.patch("registries", "fleet", "charts", json!({ "spec": { "hostname": OUTSIDE } })).await;
         sim.until("it has moved", |sim| artifacts_at(sim, OUTSIDE) == 2 && is_ready(sim, "one")).await;
+        let tags = store.all_tags();
         sim.delete("/api/v1/namespaces/fleet").await;
-        sim.until("the Secret is gone", |sim| sim.server.get_object("Secret", "fleet", "push").is_none())
-            .await;
-        assert_eq!(artifacts_at(&sim, REGISTRY), 2);
-        store.clear_faults();
         until_namespace_is_gone(&sim, "fleet").await;
-        assert_eq!(store.all_tags().len(), 0);
+        assert_eq!(store.all_tags(), tags);
         sim.shut_down().await;
     });
 }

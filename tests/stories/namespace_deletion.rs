@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use oci_embedded::Access;
 use serde_json::{Value, json};
 use test_support::scene::{
@@ -59,13 +60,13 @@ fn forbidden_requests(sim: &Simulation) -> usize {
 }
 
 #[test]
-fn deleting_a_namespace_deletes_its_tags_if_the_credentials_are_in_another_namespace() {
+fn a_deleted_namespace_keeps_its_tags_although_the_credentials_are_in_another_namespace() {
     on_paused_time(|| async {
         let sim = with_all_kinds("platform").await;
         assert_eq!(sim.tags().len(), 3);
         sim.delete("/api/v1/namespaces/fleet").await;
         until_namespace_is_gone(&sim, "fleet").await;
-        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0));
+        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 3));
         assert!(forbidden_requests(&sim) < 20, "{} requests were forbidden", forbidden_requests(&sim));
         sim.until("the Registry loses its finalizer", |sim| {
             sim.server.get_object("Registry", "platform", "charts").unwrap()["metadata"]["finalizers"]
@@ -82,13 +83,13 @@ fn deleting_a_namespace_deletes_its_tags_if_the_credentials_are_in_another_names
 
 /// A GitOps tool deletes both in one go.
 #[test]
-fn deleting_a_namespace_together_with_its_grant_deletes_its_tags() {
+fn a_namespace_can_be_deleted_together_with_its_grant() {
     on_paused_time(|| async {
         let sim = with_all_kinds("platform").await;
         delete_all(&sim, "platform", "ReferenceGrant", "referencegrants").await;
         sim.delete("/api/v1/namespaces/fleet").await;
         until_namespace_is_gone(&sim, "fleet").await;
-        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0));
+        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 3));
         sim.shut_down().await;
     });
 }
@@ -109,7 +110,9 @@ fn a_revoked_grant_stops_the_cleanup_until_the_namespace_or_the_crd_is_deleted()
             pass(Duration::from_secs(3_600)).await;
             assert_eq!(sim.tags(), tags);
             sim.delete(deleted).await;
-            sim.until("the tags are gone", |sim| sim.tags().is_empty()).await;
+            sim.until("the artifacts are gone", |sim| sim.server.objects("RenderArtifact").next().is_none())
+                .await;
+            assert_eq!(sim.tags(), tags);
             sim.shut_down().await;
         });
     }
@@ -194,9 +197,8 @@ fn restoring_a_shared_namespace_with_the_release_bindings_uninstalls_nothing() {
     });
 }
 
-/// Registry, Secret and grants are gone before the tags are deleted.
 #[test]
-fn deleting_all_namespaces_at_once_deletes_all_tags() {
+fn deleting_all_namespaces_at_once_keeps_all_tags() {
     on_paused_time(|| async {
         let sim = with_all_kinds("platform").await;
         for namespace in ["platform", "fleet"] {
@@ -206,7 +208,7 @@ fn deleting_all_namespaces_at_once_deletes_all_tags() {
             ["platform", "fleet"].iter().all(|name| sim.server.get_object("Namespace", "", name).is_none())
         })
         .await;
-        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0));
+        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 3));
         sim.shut_down().await;
     });
 }
@@ -226,22 +228,82 @@ fn the_versions_of_a_target_continue_after_it_was_deleted_by_mistake() {
     });
 }
 
-/// Its Secrets disappear first, but the controller remembers the credentials.
 #[test]
-fn deleting_a_namespace_deletes_its_tags_if_the_credentials_were_in_it() {
-    on_paused_time(|| async {
-        let sim = with_all_kinds("fleet").await;
-        assert_eq!(sim.tags().len(), 3);
-        sim.delete("/api/v1/namespaces/fleet").await;
-        until_namespace_is_gone(&sim, "fleet").await;
-        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0));
-        sim.shut_down().await;
-    });
+fn a_namespace_is_deleted_soon_without_its_secret_and_its_registry_even_after_a_restart() {
+    for restarts in [false, true] {
+        on_paused_time(move || async move {
+            let mut sim = with_all_kinds("fleet").await;
+            let tags = sim.tags();
+            sim.store.set_faults(|_| oci_embedded::Fault::status(503, ""));
+            if restarts {
+                sim.server.fence("controller");
+            }
+            sim.delete("/api/v1/namespaces/fleet").await;
+            if restarts {
+                scene::kill_and_start(&mut sim, "controller", "next", options());
+            }
+            let began = tokio::time::Instant::now();
+            until_namespace_is_gone(&sim, "fleet").await;
+            assert!(began.elapsed() < Duration::from_secs(90), "{:?}", began.elapsed());
+            assert_eq!((left(&sim), sim.tags()), (Vec::new(), tags));
+            sim.shut_down().await;
+        });
+    }
+}
+
+/// The embedded server empties a namespace at once. Here it only refuses new objects, and the test deletes the kinds.
+#[test]
+fn a_terminating_namespace_keeps_all_tags_in_any_order_of_its_kinds() {
+    for seed in 0..16_u64 {
+        on_paused_time(move || async move {
+            let mut rng = fastrand::Rng::with_seed(200 + seed);
+            let mut sim = with_all_kinds(if seed % 2 == 0 { "platform" } else { "fleet" }).await;
+            let tags = sim.tags();
+            // The controller treats this refusal like that for a namespace, whose cause a fault cannot carry.
+            let closed = "create not allowed while custom resource definition is terminating";
+            sim.server.add_fault(FaultRule::new(Fault::status(403, "Forbidden", closed)).verb(Verb::Create));
+            let mut order = KINDS.to_vec();
+            rng.shuffle(&mut order);
+            let restart = rng.usize(0..2 * KINDS.len());
+            let context = format!("seed {seed}, restart at {restart}: {order:?}");
+            for (step, (kind, plural)) in order.into_iter().enumerate() {
+                if step == restart {
+                    scene::kill_and_start(&mut sim, "controller", "next", options());
+                }
+                delete_all(&sim, "fleet", kind, plural).await;
+                pass(Duration::from_millis(rng.u64(0..4_000))).await;
+            }
+            sim.delete("/api/v1/namespaces/fleet").await;
+            until_namespace_is_gone(&sim, "fleet").await;
+            assert_eq!(sim.tags(), tags, "{context}");
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
+fn a_deleted_target_deletes_its_tags_once_the_api_server_says_that_the_namespace_stays() {
+    for (refusal, waits) in [("a webhook is down", true), ("exceeded quota: artifacts", false)] {
+        on_paused_time(move || async move {
+            let sim = scene::ready().await;
+            let tags = sim.tags();
+            let rule = FaultRule::new(Fault::status(403, "Forbidden", refusal));
+            sim.server.add_fault(rule.verb(Verb::Create).resource("renderartifacts"));
+            delete_target(&sim, "one").await;
+            if waits {
+                pass(Duration::from_secs(600)).await;
+                assert_eq!(sim.tags(), tags);
+                sim.server.set_faults(FaultPlan::new());
+            }
+            sim.until("the tags are gone", |sim| sim.tags().is_empty()).await;
+            sim.shut_down().await;
+        });
+    }
 }
 
 /// The remembered Secret may have an entry for each path.
 #[test]
-fn each_tag_of_a_deleted_namespace_is_deleted_with_the_credentials_of_its_repository() {
+fn each_tag_of_a_deleted_registry_is_deleted_with_the_credentials_of_its_repository() {
     on_paused_time(|| async {
         let sim = Simulation::new();
         sim.store.set_access(Access::Open);
@@ -256,52 +318,13 @@ fn each_tag_of_a_deleted_namespace_is_deleted_with_the_credentials_of_its_reposi
         install_target(&sim, "one", "charts");
         sim.until("the Target is ready", |sim| is_ready(sim, "one")).await;
         sim.store.set_access(Access::basic("others", "secret"));
-        sim.delete("/api/v1/namespaces/fleet").await;
+        sim.delete(&format!("{HERE}/registries/charts")).await;
+        sim.delete("/api/v1/namespaces/fleet/secrets/push").await;
+        delete_target(&sim, "one").await;
         sim.until("the bootstrap chart is gone", |sim| sim.server.count("RenderArtifact") == 1).await;
         assert!(scene::tag(&sim).is_some(), "the release chart needs other credentials");
         sim.store.set_access(Access::basic("releases", "secret"));
-        until_namespace_is_gone(&sim, "fleet").await;
-        assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0));
-        sim.shut_down().await;
-    });
-}
-
-/// The controller was started after the Secret was deleted.
-#[test]
-fn artifacts_whose_secret_was_deleted_first_report_it_and_are_deleted_once_they_have_credentials() {
-    on_paused_time(|| async {
-        let mut sim = with_all_kinds("fleet").await;
-        sim.server.fence("controller");
-        sim.delete("/api/v1/namespaces/fleet").await;
-        scene::kill_and_start(&mut sim, "controller", "next", options());
-        sim.until("only artifacts and their Registry are left", |sim| {
-            left(sim).iter().all(|it| it.starts_with("RenderArtifact ") || it == "Registry charts")
-        })
-        .await;
-        let artifacts = |sim: &Simulation| {
-            left(sim).into_iter().filter_map(|it| it.strip_prefix("RenderArtifact ").map(ToOwned::to_owned))
-        };
-        assert_eq!(artifacts(&sim).count(), 3);
-        sim.until("each artifact reports the reason", |sim| {
-            artifacts(sim).all(|artifact| {
-                let said = sim.condition("RenderArtifact", "fleet", &artifact, "OCICleanup");
-                said.is_some_and(|(_, reason, message)| {
-                    reason == "AuthFailed" && message.contains("Secret fleet/push does not exist")
-                })
-            })
-        })
-        .await;
-        pass(Duration::from_secs(3_600)).await;
-        assert_eq!(artifacts(&sim).count(), 3, "without credentials, no artifact is given up");
-        // One event per attempt, every five minutes by then.
-        assert!(forbidden_requests(&sim) < 90, "{} requests were forbidden", forbidden_requests(&sim));
-        // Nothing can be created in a terminating namespace, so the fix is a Registry in another one.
-        for artifact in artifacts(&sim) {
-            let change = json!({ "spec": { "registryRef": { "name": "charts", "namespace": "platform" } } });
-            sim.patch("renderartifacts", "fleet", &artifact, change).await;
-        }
-        until_namespace_is_gone(&sim, "fleet").await;
-        assert_eq!((left(&sim), scene::tag(&sim)), (Vec::new(), None));
+        sim.until("the tags are gone", |sim| sim.tags().is_empty()).await;
         sim.shut_down().await;
     });
 }
@@ -375,8 +398,7 @@ async fn delete_all(sim: &Simulation, namespace: &str, kind: &str, plural: &str)
     }
 }
 
-/// Without the Registry and its Secret, the controller uses the credentials that it remembers. The grant that it remembers
-/// only counts when the namespace goes, too.
+/// The namespace stays, so the tags go. Without the Secret, the controller uses the credentials that it remembers.
 #[test]
 fn deleting_kinds_in_any_order_leaves_nothing() {
     for seed in 0..16_u64 {
@@ -386,11 +408,7 @@ fn deleting_kinds_in_any_order_leaves_nothing() {
             let sim = with_all_kinds(if in_other_namespace { "platform" } else { "fleet" }).await;
             let mut order: Vec<_> = KINDS.iter().map(|(kind, plural)| ("fleet", *kind, *plural)).collect();
             if in_other_namespace {
-                order.extend([
-                    ("platform", "Secret", "secrets"),
-                    ("platform", "Registry", "registries"),
-                    ("platform", "ReferenceGrant", "referencegrants"),
-                ]);
+                order.extend([("platform", "Secret", "secrets"), ("platform", "Registry", "registries")]);
             }
             rng.shuffle(&mut order);
             let context =
@@ -398,9 +416,6 @@ fn deleting_kinds_in_any_order_leaves_nothing() {
             for (namespace, kind, plural) in order {
                 delete_all(&sim, namespace, kind, plural).await;
                 pass(Duration::from_millis(rng.u64(0..4_000))).await;
-            }
-            if in_other_namespace {
-                sim.delete("/api/v1/namespaces/fleet").await;
             }
             sim.until(&format!("{context}: nothing is left"), |sim| {
                 left(sim).is_empty() && sim.tags().is_empty()
@@ -414,7 +429,7 @@ fn deleting_kinds_in_any_order_leaves_nothing() {
 /// Some kinds are deleted first, the rest together with their namespace, in which nothing can be created any
 /// more.
 #[test]
-fn deleting_a_namespace_after_some_of_its_kinds_deletes_all_its_tags() {
+fn deleting_a_namespace_after_some_of_its_kinds_leaves_no_objects() {
     for seed in 0..12_u64 {
         on_paused_time(move || async move {
             let mut rng = fastrand::Rng::with_seed(100 + seed);
@@ -432,7 +447,7 @@ fn deleting_a_namespace_after_some_of_its_kinds_deletes_all_its_tags() {
                 sim.server.get_object("Namespace", "", "fleet").is_none()
             })
             .await;
-            assert_eq!((left(&sim), sim.tags().len()), (Vec::new(), 0), "{context}");
+            assert_eq!(left(&sim), Vec::<String>::new(), "{context}");
             sim.shut_down().await;
         });
     }

@@ -8,7 +8,7 @@ use oci_registry::{
     delete_signatures, untag,
 };
 use solar_api::conditions::oci_cleanup;
-use solar_api::{RenderArtifact, RenderArtifactStatus};
+use solar_api::{RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
 use solar_core::charts::layout;
 use solar_core::delivery::cause::Cause;
 use solar_core::naming::object::{Meta, ObjectName};
@@ -29,6 +29,11 @@ use crate::adapters::kubernetes::ApiError;
 /// Starts an attempt to delete the tag.
 pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedRenderArtifact>) {
     let fingerprint = cleanup_fingerprint(&ctx.app.cache.read(), &artifact);
+    let must_ask = {
+        let cache = ctx.app.cache.read();
+        let memory = ctx.memory();
+        render_artifact::may_be_teardown(&cache, &memory.core)
+    };
     let progress = {
         let mut memory = ctx.memory();
         memory.core.cleanup_began(fingerprint);
@@ -40,15 +45,20 @@ pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedR
     };
     let app = ctx.app.clone();
     ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
-        clean_up(&app, &artifact, progress).await.unwrap_or_else(RegistryAnswer::NotConfirmed)
+        clean_up(&app, &artifact, must_ask, progress).await.unwrap_or_else(RegistryAnswer::NotConfirmed)
     });
 }
 
 async fn clean_up(
     app: &App,
     artifact: &CachedRenderArtifact,
+    must_ask: bool,
     progress: Arc<Mutex<UntagProgress>>,
 ) -> Result<RegistryAnswer, ReconcileError> {
+    if must_ask && let Some(what) = torn_down(app, artifact).await? {
+        let uid = artifact.meta.uid.clone();
+        return Ok(RegistryAnswer::CleanedUp { uid, result: Ok(Cleaned::Teardown(what)) });
+    }
     // This task may have waited a long time for a slow registry, so the earlier reads are no longer valid.
     let Some(artifact) = still_unbound(app, &artifact.meta).await? else {
         return Ok(RegistryAnswer::NotTried);
@@ -71,6 +81,23 @@ async fn clean_up(
         }
     }
     Ok(RegistryAnswer::CleanedUp { uid: artifact.meta.uid, result })
+}
+
+/// Returns the CRD or the namespace whose deletion keeps the tag of `artifact`, according to the API server.
+async fn torn_down(app: &App, artifact: &CachedRenderArtifact) -> Result<Option<String>, ApiError> {
+    if let Some(kind) = render_artifact::deleted_crd(&app.api.served_with::<RenderArtifact>().await?) {
+        return Ok(Some(format!("the CRD of {kind}")));
+    }
+    let (name, at) = (artifact.meta.name.sibling("dry-run"), &artifact.coordinates);
+    let spec = RenderArtifactSpec {
+        base_url: at.base_url.to_string(),
+        repository: at.repository.to_string(),
+        tag: at.tag.to_string(),
+        render_task_ref: name.name.to_string(),
+        registry_ref: None,
+    };
+    let is_closed = app.api.is_closed_to(&name, &RenderArtifact::new(&name.name, spec)).await?;
+    Ok(is_closed.then(|| format!("namespace {} or the CRD of RenderArtifact", name.namespace)))
 }
 
 /// Returns the current artifact if API reads confirm that its tag should still be deleted.
@@ -166,6 +193,12 @@ pub(super) fn cleaned_up(
             let note = format!(
                 "the tag is kept: RenderArtifact {other} needs it, on another host of the same registry"
             );
+            return end(ctx, artifact, event("OCICleanupSkipped", &note));
+        }
+        Ok(Cleaned::Teardown(what)) => {
+            let note = format!("the tag is kept: {what} is being deleted");
+            // A terminating namespace takes no events.
+            tracing::info!(artifact = %artifact.meta.name, chart = %artifact.coordinates, note, "a chart stays");
             return end(ctx, artifact, event("OCICleanupSkipped", &note));
         }
         // The cleanup ends when the cache shows the mark, and the other artifacts have it.

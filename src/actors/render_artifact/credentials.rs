@@ -34,7 +34,10 @@ pub(super) fn cleanup_fingerprint(cache: &Cache, artifact: &CachedRenderArtifact
     let others = stand_ins(cache, artifact);
     let around = |registry| access::fingerprint(cache, "RenderArtifact", namespace, registry);
     let found: Vec<String> = others.iter().map(|other| around(Some(other))).collect();
-    format!("{} {:?} {found:?}", around(artifact.registry.as_ref()), artifact.registry)
+    // The Registry may be going with the namespace, which should not wait for the next retry.
+    let own = artifact.registry.as_ref().and_then(|name| cache.registries.get(name));
+    let is_deleted = own.is_some_and(|it| it.meta.terminating);
+    format!("{} {:?} {is_deleted} {found:?}", around(artifact.registry.as_ref()), artifact.registry)
 }
 
 /// Returns an endpoint with the artifact's own credentials, or else those of a Registry that [stands in](stand_ins)

@@ -84,4 +84,6 @@ pub enum Cleaned {
     KeptFor(ObjectName),
     /// The tag stays, because another management cluster has taken over. An artifact has the mark for that.
     Replaced,
+    /// The tag stays, because this namespace or CRD is being deleted.
+    Teardown(String),
 }

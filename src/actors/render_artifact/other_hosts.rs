@@ -43,7 +43,7 @@ pub(super) async fn needed_by(
 }
 
 /// Returns an endpoint of the tag's registry if the artifact's Registry has another hostname by now, or if it
-/// or its grant has gone with a namespace.
+/// was deleted together with its Secret.
 ///
 /// An earlier hostname must lead to the same registry. If it seems to be closed for good, the current hostname must have the
 /// chart that was pushed.

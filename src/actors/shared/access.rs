@@ -9,7 +9,6 @@ use std::sync::{Arc, PoisonError};
 
 use k8s_openapi::api::core::v1::Secret;
 use oci_registry::{Credentials, Endpoint, OciError, OciErrorKind, Operation};
-use solar_api::{RenderArtifact, RenderArtifactSpec};
 use solar_core::access::credential::{self, CredentialError};
 use solar_core::charts::coordinates::Coordinates;
 use solar_core::delivery::cause::Cause;
@@ -202,7 +201,7 @@ pub async fn endpoint(
         Some(secret) => {
             let found = read_secret(app, secret).await?;
             let mut last = app.last_secrets.lock().unwrap_or_else(PoisonError::into_inner);
-            last.remember(&app.cache.read(), &cached, &found, namespace, app.now());
+            last.remember(&app.cache.read(), &cached, &found, app.now());
             drop(last);
             credentials_in(&found, secret, base_url, repository)?
         }
@@ -246,23 +245,21 @@ pub async fn push_secret_credentials(
 }
 
 /// Returns the current endpoint of the Registry that `artifact` refers to, and its endpoint under the host of the tag, which
-/// may be an earlier hostname. This is for an artifact that cannot use its Registry as usual: see
-/// [`left_access`](solar_core::access::last_secrets::LastSecrets::left_access).
+/// may be an earlier hostname. If the Registry was deleted together with its Secret, the last content of that Secret counts.
 ///
 /// Requests to an earlier hostname are allowed only if the Secret has an entry for it.
 pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Option<[Endpoint; 2]> {
-    let left = {
-        let last = app.last_secrets.lock().unwrap_or_else(PoisonError::into_inner);
-        last.left_access(&app.cache.read(), artifact)?
+    let today =
+        granted(app, "RenderArtifact", &artifact.meta.name.namespace, artifact.registry.as_ref()?).ok();
+    let last = {
+        let secrets = app.last_secrets.lock().unwrap_or_else(PoisonError::into_inner);
+        secrets.left_for(&app.cache.read(), artifact)
     };
-    // Revoking a grant must end the access of a namespace that stays.
-    if left.is_revoked && !is_swept_away(app, artifact).await {
-        return None;
-    }
-    let (registry, found) = match read_secret(app, left.registry.solar_secret.as_ref()?).await {
-        Ok(found) if left.may_read_secret => (left.registry, found),
-        Err(AccessError::SecretNotFound(_)) => left.last?,
-        _ => return None,
+    let name = today.as_ref().or(last.as_ref().map(|(registry, _)| registry))?.solar_secret.clone()?;
+    let (registry, found) = match read_secret(app, &name).await {
+        Ok(found) => (today?, found),
+        Err(AccessError::SecretNotFound(_)) => last?,
+        Err(_) => return None,
     };
     let secret = registry.solar_secret.as_ref()?;
     let Coordinates { base_url, repository, .. } = &*artifact.coordinates;
@@ -278,20 +275,6 @@ pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Optio
         Some(Endpoint::anonymous(host, registry.plain_http).with_credentials(credentials))
     };
     Some([endpoint(&registry.hostname.host)?, endpoint(base_url)?])
-}
-
-/// Returns whether the namespace or the CRD of `artifact` is being deleted. Without an answer, the next attempt asks again.
-async fn is_swept_away(app: &App, artifact: &CachedRenderArtifact) -> bool {
-    let (name, at) = (&artifact.meta.name, &artifact.coordinates);
-    let spec = RenderArtifactSpec {
-        base_url: at.base_url.to_string(),
-        repository: at.repository.to_string(),
-        tag: at.tag.to_string(),
-        render_task_ref: name.name.to_string(),
-        registry_ref: None,
-    };
-    let closed = app.api.is_closed_to(name, &RenderArtifact::new(&name.name, spec)).await;
-    closed.inspect_err(|error| tracing::debug!(%error, "the remembered grant is not used")).unwrap_or(false)
 }
 
 /// Returns a Secret that is at most a second old.

@@ -7,6 +7,7 @@ use backoff::Backoff;
 use either::Either;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResource;
 use kube::Client;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::Status;
@@ -196,6 +197,14 @@ impl Api {
         matches!(served, Ok(Ok(served)) if served.resources.iter().all(|resource| resource.kind != kind))
     }
 
+    /// Returns the resources in the API group of `K`, from the discovery document, which every account may read.
+    pub async fn served_with<K: Namespaced>(&self) -> Result<Vec<APIResource>, ApiError> {
+        let version = K::api_version(&()).into_owned();
+        let request = self.client.list_api_group_resources(&version).boxed();
+        let served = self.run::<K, _>("get", format!("in /apis/{version}"), request).await?;
+        Ok(served.resources)
+    }
+
     /// Reads a list page by page.
     async fn list<K: Namespaced>(
         &self,
@@ -243,6 +252,12 @@ impl Api {
                         && status.message.ends_with("custom resource definition is terminating") =>
                 {
                     Ok(true)
+                }
+                // Quotas are checked after the namespace. A full one must not stop the deletions that make room.
+                Err(kube::Error::Api(status))
+                    if status.code == 403 && status.message.contains("exceeded quota") =>
+                {
+                    Ok(false)
                 }
                 answer => answer.map(|_| false),
             }

@@ -14,7 +14,7 @@ use crate::{
     openapi, openapi_v2,
     resource::Resource,
     status::ApiError,
-    store::registry::Registry,
+    store::{State, registry::Registry},
 };
 
 /// Serves a path outside the resources.
@@ -49,15 +49,15 @@ pub(crate) fn serve(
         match words.as_slice() {
             [] => Some(root(registry)),
             ["version"] => Some(version()),
-            ["api"] if aggregated => Some(aggregate(registry, str::is_empty)),
-            ["apis"] if aggregated => Some(aggregate(registry, |g| !g.is_empty())),
+            ["api"] if aggregated => Some(aggregate(state, str::is_empty)),
+            ["apis"] if aggregated => Some(aggregate(state, |g| !g.is_empty())),
             ["api"] => Some(json!({
                 "kind": "APIVersions", "apiVersion": "v1", "versions": ["v1"], "serverAddressByClientCIDRs": [],
             })),
             ["apis"] => Some(groups(registry)),
-            ["api", "v1"] => resources(registry, "", "v1"),
+            ["api", "v1"] => resources(state, "", "v1"),
             ["apis", group] => self::group(registry, group),
-            ["apis", group, version] => resources(registry, group, version),
+            ["apis", group, version] => resources(state, group, version),
             ["openapi", "v3"] => Some(openapi::index(registry)),
             ["openapi", "v3", "api", version] => openapi::document(registry, "", version),
             ["openapi", "v3", "apis", group, version] => openapi::document(registry, group, version),
@@ -129,12 +129,21 @@ fn in_version<'a>(
         .filter_map(move |r| r.version_index(version).map(|v| (&**r, v)))
 }
 
-fn resources(registry: &Registry, group: &str, version: &str) -> Option<Value> {
+/// Like kube-apiserver, this offers only reads and deletions while the CRD is being deleted.
+fn verbs(state: &State, resource: &Resource) -> Value {
+    if state.is_terminating(resource) {
+        json!(["delete", "deletecollection", "get", "list", "watch"])
+    } else {
+        json!(resource.verbs())
+    }
+}
+
+fn resources(state: &State, group: &str, version: &str) -> Option<Value> {
     let mut list = Vec::new();
-    for (resource, index) in in_version(registry, group, version) {
+    for (resource, index) in in_version(&state.registry, group, version) {
         list.push(json!({
             "name": &*resource.plural, "singularName": &*resource.singular, "namespaced": resource.namespaced,
-            "kind": &*resource.kind, "verbs": resource.verbs(), "shortNames": resource.short_names,
+            "kind": &*resource.kind, "verbs": verbs(state, resource), "shortNames": resource.short_names,
             "categories": resource.categories,
         }));
         if resource.versions.get(index).is_some_and(|v| v.has_status) {
@@ -152,7 +161,8 @@ fn resources(registry: &Registry, group: &str, version: &str) -> Option<Value> {
     })
 }
 
-fn aggregate(registry: &Registry, pick: impl Fn(&str) -> bool) -> Value {
+fn aggregate(state: &State, pick: impl Fn(&str) -> bool) -> Value {
+    let registry = &state.registry;
     let items: Vec<Value> = registry
         .groups()
         .iter()
@@ -162,7 +172,7 @@ fn aggregate(registry: &Registry, pick: impl Fn(&str) -> bool) -> Value {
                 .iter()
                 .map(|version| {
                     let resources: Vec<Value> = in_version(registry, name, version)
-                        .map(|(r, index)| aggregated_resource(r, index, version))
+                        .map(|(r, index)| aggregated_resource(state, r, index, version))
                         .collect();
                     json!({ "version": &**version, "resources": resources, "freshness": "Current" })
                 })
@@ -173,12 +183,12 @@ fn aggregate(registry: &Registry, pick: impl Fn(&str) -> bool) -> Value {
     json!({ "kind": "APIGroupDiscoveryList", "apiVersion": "apidiscovery.k8s.io/v2", "metadata": {}, "items": items })
 }
 
-fn aggregated_resource(resource: &Resource, index: usize, version: &str) -> Value {
+fn aggregated_resource(state: &State, resource: &Resource, index: usize, version: &str) -> Value {
     let kind = json!({ "group": &*resource.group, "version": version, "kind": &*resource.kind });
     let mut item = json!({
         "resource": &*resource.plural, "responseKind": kind,
         "scope": if resource.namespaced { "Namespaced" } else { "Cluster" },
-        "singularResource": &*resource.singular, "verbs": resource.verbs(), "shortNames": resource.short_names,
+        "singularResource": &*resource.singular, "verbs": verbs(state, resource), "shortNames": resource.short_names,
         "categories": resource.categories,
     });
     if resource.versions.get(index).is_some_and(|v| v.has_status) {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cleanup::{Attempts, Cleanup};
+use super::requests::Owner;
 use crate::access::failed_check::FailedCheck;
 use crate::naming::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
@@ -132,6 +133,8 @@ pub(super) struct Life {
     pub(super) last_binding: Option<Arc<CachedRenderBinding>>,
     /// Until when the artifact waits for the Target of `last_binding`, after another client has deleted all bindings.
     pub(super) rebind_until: Option<Moment>,
+    /// The Target that has asked to delete the last binding, before the artifact was deleted.
+    pub(super) released_by: Option<Box<Owner>>,
     pub(super) checks: Checks,
     pub(super) cleanup: Cleanup,
 }

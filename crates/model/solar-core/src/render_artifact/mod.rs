@@ -21,6 +21,7 @@ mod requests;
 mod same_tag;
 mod second_writer;
 mod stand_ins;
+mod teardown;
 mod triggers;
 mod view;
 
@@ -40,4 +41,5 @@ pub use requests::{
 pub use same_tag::{duplicate, on_other_hosts, others};
 pub use second_writer::{Claim, Verdict, witnesses};
 pub use stand_ins::stand_ins;
+pub use teardown::{deleted_crd, may_be_teardown};
 pub use view::{Bindings, View};

@@ -90,6 +90,9 @@ pub fn next(
     memory.life.seen_bound =
         memory.life.seen_bound || view.bindings.values().any(|binding| !cache.is_orphaned(binding));
     remember_binding(cache, view, memory);
+    if !view.bindings.is_empty() {
+        memory.life.released_by = None;
+    }
     // This comes first, because the tag may only be deleted if no other client has pushed to it.
     if let Some(is_overwritten) = unrecorded_overwrite(view, memory) {
         return ArtifactStep::SetOverwritten(is_overwritten);

@@ -192,8 +192,12 @@ pub fn unbind(view: &View<'_>, memory: &mut ArtifactMemory, owner: &Owner, now: 
     let leaving = view.bindings.of_owner(&owner.target);
     let leaving = leaving.filter(|binding| belongs_to(binding, owner) || has_no_owner(binding));
     let decision = release(view, leaving.cloned().collect());
-    // The reconcile may end without another view of these bindings.
-    memory.life.seen_bound |= !decision.delete.is_empty();
+    if !decision.delete.is_empty() {
+        // The reconcile may end without another view of these bindings.
+        memory.life.seen_bound = true;
+        let is_live = view.artifact.as_ref().is_some_and(|it| !it.meta.terminating);
+        memory.life.released_by = is_live.then(|| Box::new(owner.clone()));
+    }
     decision
 }
 

@@ -306,35 +306,31 @@ fn secrets_of_deleted_registries_are_forgotten_before_the_oldest() {
         })
         .collect();
     let mut last = LastSecrets::default();
-    let edge = Arc::from("edge");
     for (registry, at) in registries[..1_000].iter().zip(0..) {
-        last.remember(&cache, registry, &docker("{}"), &edge, moment(at));
+        last.remember(&cache, registry, &docker("{}"), moment(at));
     }
-    last.remember(&cache, &registries[0], &docker("new"), &edge, moment(1_000));
+    last.remember(&cache, &registries[0], &docker("new"), moment(1_000));
     let secret = |last: &LastSecrets, cache: &Cache, number: usize| {
         let mut artifact = terminating();
         artifact.spec.registry_ref.as_mut().unwrap().name = format!("r{number}");
-        last.left_access(cache, &CachedRenderArtifact::from(&artifact))
-            .and_then(|left| left.last)
-            .map(|(_, secret)| secret)
+        last.left_for(cache, &CachedRenderArtifact::from(&artifact)).map(|(_, secret)| secret)
     };
     assert_eq!(secret(&last, &cache, 0), None, "the Registry is still there");
     let empty = Cache::default();
     assert_eq!(secret(&last, &empty, 0), Some(docker("new")));
 
     cache.remove::<CachedRegistry>(&ObjectName::new("edge", "r500"));
-    last.remember(&cache, &registries[1_000], &docker("{}"), &edge, moment(1_001));
+    last.remember(&cache, &registries[1_000], &docker("{}"), moment(1_001));
     let forgotten = |last: &LastSecrets| -> Vec<usize> {
         (0..registries.len()).filter(|number| secret(last, &empty, *number).is_none()).collect()
     };
     assert_eq!(forgotten(&last), [500, 1_001], "the deleted one");
-    last.remember(&cache, &registries[1_001], &docker("{}"), &edge, moment(1_002));
+    last.remember(&cache, &registries[1_001], &docker("{}"), moment(1_002));
     assert_eq!(forgotten(&last), [1, 500], "the oldest");
 }
 
 /// An artifact in `edge` whose Registry is in `platform`.
 struct Access {
-    had_grant: bool,
     has_grant: bool,
     registry: Option<api::Registry>,
     artifact: api::RenderArtifact,
@@ -342,87 +338,39 @@ struct Access {
 
 /// Users can write artifacts themselves.
 #[test]
-fn without_a_grant_an_artifact_can_only_delete_what_was_pushed_for_its_namespace_while_it_had_one() {
-    /// A name, a change, and whether the current Secret and the remembered one can be used.
-    type Row = (&'static str, fn(&mut Access), Option<(bool, bool)>);
-    let rows: [Row; 12] = [
-        ("unchanged", |_| {}, Some((true, false))),
-        ("revoked", |it| it.has_grant = false, Some((true, false))),
-        ("never granted", |it| (it.had_grant, it.has_grant) = (false, false), None),
-        ("never pushed", |it| (it.has_grant, it.artifact.status) = (false, None), None),
-        (
-            "any content",
-            |it| {
-                it.has_grant = false;
-                it.artifact.status.as_mut().unwrap().digest = Some("any".into());
-            },
-            None,
-        ),
-        (
-            "still used",
-            |it| {
-                it.has_grant = false;
-                it.artifact.metadata.deletion_timestamp = None;
-            },
-            None,
-        ),
+fn the_last_secret_only_serves_the_own_charts_of_a_namespace_with_a_grant() {
+    /// A name, a change, and whether the remembered Secret can be used.
+    type Row = (&'static str, fn(&mut Access), bool);
+    let rows: [Row; 6] = [
+        ("the Registry is terminating", |_| {}, true),
+        ("the Registry is gone", |it| it.registry = None, true),
+        ("the Registry stays", |it| it.registry.as_mut().unwrap().metadata.deletion_timestamp = None, false),
+        ("another Registry", |it| it.registry.as_mut().unwrap().metadata.uid = Some("another".into()), false),
+        ("no grant", |it| it.has_grant = false, false),
         (
             "chart of another namespace",
-            |it| {
-                it.has_grant = false;
-                it.artifact.spec.repository = "edges/edge/release-web".into();
-            },
-            None,
-        ),
-        (
-            "another Registry",
-            |it| {
-                it.has_grant = false;
-                it.registry.as_mut().unwrap().metadata.uid = Some("another".into());
-            },
-            None,
-        ),
-        ("Registry deleted", |it| it.registry = None, Some((false, true))),
-        ("both deleted", |it| (it.has_grant, it.registry) = (false, None), Some((true, true))),
-        (
-            "both deleted, still used",
-            |it| {
-                (it.has_grant, it.registry) = (false, None);
-                it.artifact.metadata.deletion_timestamp = None;
-            },
-            None,
-        ),
-        (
-            "Registry deleted, never granted",
-            |it| (it.had_grant, it.has_grant, it.registry) = (false, false, None),
-            None,
+            |it| it.artifact.spec.repository = "edges/edge/release-web".into(),
+            false,
         ),
     ];
     for (row, change, wanted) in rows {
-        let charts = registry("platform", "charts", "registry.example.com");
+        let mut charts = registry("platform", "charts", "registry.example.com");
+        let mut last = LastSecrets::default();
+        last.remember(&Cache::default(), &Arc::new(CachedRegistry::from(&charts)), &docker("{}"), moment(0));
         let mut artifact = terminating();
         artifact.spec.registry_ref.as_mut().unwrap().namespace = Some("platform".into());
-        artifact.status.as_mut().unwrap().digest = Some(format!("sha256:{}", "a".repeat(64)));
-        let mut access =
-            Access { had_grant: true, has_grant: true, registry: Some(charts.clone()), artifact };
+        charts.metadata.deletion_timestamp.clone_from(&artifact.metadata.deletion_timestamp);
+        let mut access = Access { has_grant: true, registry: Some(charts), artifact };
         change(&mut access);
-        let cache = |has_grant: bool| {
-            let mut cache = Cache::default();
-            if has_grant {
-                let grant = grant("platform", "edge", &[("RenderArtifact", "edge")], &["Registry"]);
-                cache.insert(CachedGrant::from(&grant));
-            }
-            cache
-        };
-        let mut last = LastSecrets::default();
-        let charts = Arc::new(CachedRegistry::from(&charts));
-        last.remember(&cache(access.had_grant), &charts, &docker("{}"), &Arc::from("edge"), moment(0));
-        let mut today = cache(access.has_grant);
-        if let Some(registry) = &access.registry {
-            today.insert(CachedRegistry::from(registry));
+        let mut cache = Cache::default();
+        if access.has_grant {
+            let grant = grant("platform", "edge", &[("RenderArtifact", "edge")], &["Registry"]);
+            cache.insert(CachedGrant::from(&grant));
         }
-        let left = last.left_access(&today, &CachedRenderArtifact::from(&access.artifact));
-        assert!(left.as_ref().is_none_or(|left| left.is_revoked != access.has_grant), "{row}");
-        assert_eq!(left.map(|left| (left.may_read_secret, left.last.is_some())), wanted, "{row}");
+        if let Some(registry) = &access.registry {
+            cache.insert(CachedRegistry::from(registry));
+        }
+        let left = last.left_for(&cache, &CachedRenderArtifact::from(&access.artifact));
+        assert_eq!(left.is_some(), wanted, "{row}");
     }
 }

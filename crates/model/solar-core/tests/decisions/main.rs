@@ -42,5 +42,6 @@ mod tables;
 mod target;
 mod target_state;
 mod target_tasks;
+mod teardown;
 mod triggers;
 mod triggers_existence;
