@@ -44,12 +44,8 @@ rules:
   - apiGroups: [solar.opendefense.cloud]
     resources: [registrybindings, profiles]
     verbs: [get, list, watch, patch]
-  # A day after a restore, the controller removes its label.
   - apiGroups: [solar.opendefense.cloud]
-    resources: [referencegrants]
-    verbs: [list, watch, patch]
-  - apiGroups: [solar.opendefense.cloud]
-    resources: [targetreports]
+    resources: [referencegrants, targetreports]
     verbs: [list, watch]
   - apiGroups: [solar.opendefense.cloud]
     resources:

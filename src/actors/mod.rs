@@ -15,7 +15,6 @@ pub mod release;
 pub mod render_artifact;
 pub mod render_pool;
 pub mod render_task;
-pub mod restore;
 pub mod root;
 pub mod shared;
 pub mod target_report;

@@ -110,7 +110,7 @@ pub enum Command {
     AcceptContent(AcceptContentArgs),
     /// Take over the fleet on a new or restored management cluster, and list what is left. Exits with 1 if a cluster does not report
     Recover(RecoverArgs),
-    /// Let Releases that were restored from a backup replace newer workloads, which may downgrade them
+    /// Let Releases replace the workloads that Targets hold as `Restored`, which may downgrade them
     AcceptRestore(AcceptRestoreArgs),
     /// Keep all changes from Targets, even an undo
     Suspend(SuspendArgs),

@@ -9,7 +9,6 @@ use solar_core::naming::object::ObjectName;
 use solar_core::profile::PROFILE_BINDINGS;
 use solar_core::store::actor::{ActorKey, ActorKind};
 use solar_core::store::table::CachedObject;
-use solar_core::targets::restore_labels::RESTORE;
 use solar_terminal::exact_age;
 
 use super::actors::{COLUMNS, Row, stage};
@@ -174,7 +173,7 @@ impl Story {
         Ok(Self {
             version: VERSION,
             time: times.of(times.now),
-            object: format!("{} {name}", if actors[..] == [RESTORE] { RESTORE.0 } else { kind.name }),
+            object: format!("{} {name}", kind.name),
             cached,
             waits,
             conditions,

@@ -1,4 +1,5 @@
-//! A fleet moves to a management cluster with another address and CA, with the real Flux and agents. Then the old one returns.
+//! The way back from a disaster, with real API servers. A fleet moves to a management cluster with another address and CA, and the old
+//! one returns. And etcd is restored under the running controller.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -49,26 +50,39 @@ impl Shell<'_> {
         said
     }
 
-    /// Commits both Releases with these tags. `web` has stages, and `db` has none.
-    fn commit(&self, [web, db]: [&str; 2], soak: &str, flags: &str) {
+    /// Writes the Release `name` with this image `tag`. It has stages if its canary has a `soak`.
+    fn write(&self, name: &str, tag: &str, soak: Option<&str>) {
         let canary = json!({ "name": "canary", "targetSelector": { "matchLabels": { "ring": "canary" } }, "soak": soak });
-        for (name, tag, rollout) in
-            [("web", web, json!({ "stages": [canary, { "name": "rest" }] })), ("db", db, json!(null))]
-        {
-            let spec = json!({
-                "chart": { "url": "file://../app" }, "targetSelector": {}, "targetNamespace": name,
-                "values": { "image": { "tag": tag } }, "rollout": rollout,
-            });
-            let release = json!({
-                "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": "Release",
-                "metadata": { "name": name, "namespace": "fleet" }, "spec": spec,
-            });
-            self.stage.save(&format!("repository/fleet/{name}.yaml"), &release.to_string());
-        }
+        let spec = json!({
+            "chart": { "url": "file://../app" }, "targetSelector": {}, "targetNamespace": name,
+            "values": { "image": { "tag": tag } }, "rollout": soak.map(|_| json!({ "stages": [canary, { "name": "rest" }] })),
+        });
+        let release = json!({
+            "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": "Release",
+            "metadata": { "name": name, "namespace": "fleet" }, "spec": spec,
+        });
+        self.stage.save(&format!("repository/fleet/{name}.yaml"), &release.to_string());
+    }
+
+    fn apply(&self, flags: &str) {
         self.run(&format!("git add . && git commit -m Change && {APPLY} {flags}"));
     }
 
-    /// Returns `fields` of the Deployments on both clusters, `db` before `web`.
+    /// Commits both Releases with these tags. `web` has stages, and `db` has none.
+    fn commit(&self, [web, db]: [&str; 2], soak: &str, flags: &str) {
+        self.write("web", web, Some(soak));
+        self.write("db", db, None);
+        self.apply(flags);
+    }
+
+    /// Connects both clusters, of which the first is the canary, and creates the chart of all Releases.
+    fn connect(&self) {
+        self.run("solar-controller connect fleet/edge-1 --cluster-context edge-1 --label ring=canary --output fleet/targets");
+        self.run("solar-controller connect fleet/edge-2 --cluster-context edge-2 --output fleet/targets");
+        self.run("helm create app");
+    }
+
+    /// Returns `fields` of the Deployments on both clusters, in the order of their names.
     fn deployments(&self, fields: &str) -> [String; 2] {
         let selector = "metadata.namespace!=flux-system";
         let path = format!("{{range .items[*]}}{fields} {{end}}");
@@ -106,9 +120,7 @@ fn tags(stage: &Stage) -> BTreeSet<String> {
 
 /// `web` is paused after its canary, and `edge-1` is suspended, and lacks a change of `db`.
 fn stop_two_changes(old: &Shell<'_>) {
-    old.run("solar-controller connect fleet/edge-1 --cluster-context edge-1 --label ring=canary --output fleet/targets");
-    old.run("solar-controller connect fleet/edge-2 --cluster-context edge-2 --output fleet/targets");
-    old.run("helm create app");
+    old.connect();
     old.commit(["one", "one"], "1s", "--wait");
     old.commit(["two", "one"], "1h", "");
     old.until_images(["one two", "one one"]);
@@ -117,11 +129,8 @@ fn stop_two_changes(old: &Shell<'_>) {
     old.until_images(["one two", "two one"]);
 }
 
-#[test]
-fn a_fleet_moves_without_a_visit_or_a_changed_workload_and_the_old_management_cluster_does_no_harm() {
-    let Some(_) = test_bed::tool("helm-controller") else { return };
-    let Some(stage) = Stage::start() else { return };
-    let Some(second) = Cluster::builder().with_tokens().start() else { return };
+/// Creates the empty checkout, and the logins for the registry.
+fn prepare(stage: &Stage) {
     fs::create_dir(stage.folder.join("repository")).unwrap();
     fs::create_dir(stage.folder.join(".docker")).unwrap();
     stage.save(".gitconfig", "[user]\nname = test\nemail = test@example.com\n");
@@ -129,20 +138,35 @@ fn a_fleet_moves_without_a_visit_or_a_changed_workload_and_the_old_management_cl
         let login = json!({ "username": username, "password": "PASSWORD" });
         stage.save(file, &json!({ "auths": { "registry.example.com": login } }).to_string());
     }
-    let old = Shell { stage: &stage, context: "true".to_owned() };
-    // This kubeconfig has no target cluster, so nothing on the new side can visit one.
-    let new =
-        Shell { stage: &stage, context: format!("export KUBECONFIG={}", second.kubeconfig(ADMIN).display()) };
-    old.run(&format!("git init && {INIT}"));
-    let controller = stage.spawn(&old.line(RUN), "old.log");
+}
+
+/// Runs `story` while Flux and the agents work on both clusters.
+fn with_clusters(stage: &Stage, story: impl FnOnce()) {
     thread::scope(|scope| {
-        let stage = &stage;
         // A cluster stops when its sender is dropped.
         let _power = stage.edges.each_ref().map(|edge| {
             let (power, stopped) = mpsc::channel::<()>();
             scope.spawn(move || stage.play(edge, &stopped));
             power
         });
+        story();
+    });
+}
+
+#[test]
+fn a_fleet_moves_without_a_visit_or_a_changed_workload_and_the_old_management_cluster_does_no_harm() {
+    let Some(_) = test_bed::tool("helm-controller") else { return };
+    let Some(stage) = Stage::start() else { return };
+    let Some(second) = Cluster::builder().with_tokens().start() else { return };
+    prepare(&stage);
+    let old = Shell { stage: &stage, context: "true".to_owned() };
+    // This kubeconfig has no target cluster, so nothing on the new side can visit one.
+    let new =
+        Shell { stage: &stage, context: format!("export KUBECONFIG={}", second.kubeconfig(ADMIN).display()) };
+    old.run(&format!("git init && {INIT}"));
+    let controller = stage.spawn(&old.line(RUN), "old.log");
+    with_clusters(&stage, || {
+        let stage = &stage;
         stop_two_changes(&old);
         let before = old.workloads();
         drop(controller);
@@ -166,7 +190,8 @@ fn a_fleet_moves_without_a_visit_or_a_changed_workload_and_the_old_management_cl
         assert!(new.run("solar-controller recover").contains("Nothing was changed"));
         assert_eq!(old.workloads(), before);
 
-        new.commit(["three", "three"], "1s", "--wait");
+        new.commit(["three", "three"], "1s", "");
+        new.run("solar-controller accept-restore --all && solar-controller wait -n fleet");
         old.until_images(["three three"; 2]);
         let (before, charts) = (old.workloads(), tags(stage));
 
@@ -179,4 +204,72 @@ fn a_fleet_moves_without_a_visit_or_a_changed_workload_and_the_old_management_cl
         assert_eq!(old.workloads(), before);
         new.run("solar-controller status --check");
     });
+}
+
+#[test]
+fn a_restore_of_etcd_under_the_running_controller_changes_no_workload_and_holds_what_was_undone() {
+    let Some(_) = test_bed::tool("helm-controller") else { return };
+    let Some(stage) = Stage::start() else { return };
+    prepare(&stage);
+    let (shell, hub) = (Shell { stage: &stage, context: "true".to_owned() }, &stage.management);
+    shell.run(&format!("git init && {INIT}"));
+    let mut controller = stage.spawn(&shell.line(RUN), "controller.log");
+    with_clusters(&stage, || {
+        shell.connect();
+        for name in ["removed", "undone", "upgraded"] {
+            shell.write(name, "one", Some("1s"));
+        }
+        shell.apply("--wait");
+        let data = hub.folder().join("etcd").display().to_string();
+        hub.etcd.pause();
+        shell.run(&format!("cp -R {data} ../snapshot"));
+        hub.etcd.resume();
+
+        shell.write("upgraded", "two", Some("1s"));
+        shell.write("added", "one", Some("1s"));
+        shell.apply("--wait");
+        shell.write("undone", "two", Some("1h"));
+        shell.run("rm fleet/removed.yaml");
+        shell.apply("");
+        test_bed::wait_until("the removal is confirmed", || {
+            shell.attempt("solar-controller confirm-removal fleet/removed").0
+        })
+        .unwrap();
+        shell.until_images(["one two two", "one one two"]);
+        shell.run("solar-controller rollout undo fleet/undone");
+        shell.until_images(["one one two"; 2]);
+        let (before, charts) = (shell.workloads(), tags(&stage));
+
+        hub.api.kill();
+        hub.etcd.kill();
+        shell.run(&format!("rm -r {data} && mv ../snapshot {data}"));
+        hub.start_etcd();
+        hub.start_api();
+        let (is_success, said) = shell.attempt("solar-controller recover");
+        assert!(
+            !is_success && said.contains("`solar-controller apply -R -f fleet/ -n fleet --prune`"),
+            "{said}"
+        );
+        shell.run(APPLY);
+        shell.run("kubectl wait targets --all -n fleet --for 'jsonpath={.status.conditions[?(@.type==\"Ready\")].reason}=Outdated' --timeout 2m");
+        let is_bootstrap = |it: &&String| it.contains("/bootstrap-") && it.contains(":v");
+        assert_eq!(tags(&stage).difference(&charts).find(is_bootstrap), None);
+
+        let said = shell.run("solar-controller recover");
+        let commands = said.lines().filter(|it| it.starts_with("    solar-controller "));
+        assert_eq!(
+            commands.collect::<Vec<_>>(),
+            ["    solar-controller accept-restore fleet/undone"],
+            "{said}"
+        );
+        assert_eq!(shell.workloads(), before);
+
+        shell.write("upgraded", "three", Some("1h"));
+        shell.apply("");
+        shell.until_images(["one one three", "one one two"]);
+        shell.write("upgraded", "three", Some("1s"));
+        shell.apply("");
+        shell.until_images(["one one three"; 2]);
+    });
+    assert!(controller.child.ended().is_none(), "{}", controller.printed());
 }

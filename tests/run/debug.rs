@@ -419,8 +419,7 @@ fn explain_lists_the_next_steps_of_every_actor() {
             sim.server.install(object).unwrap();
         }
         for (plural, finalizer) in [("profiles", PROFILE_FINALIZER), ("releases", RELEASE_REF_FINALIZER)] {
-            let metadata =
-                json!({ "finalizers": [finalizer], "labels": { "velero.io/restore-name": "nightly" } });
+            let metadata = json!({ "finalizers": [finalizer] });
             sim.patch(plural, "fleet", "probe", json!({ "metadata": metadata })).await;
         }
         let has_all = |sim: &Simulation| {
@@ -452,10 +451,6 @@ fn explain_lists_the_next_steps_of_every_actor() {
             ("RenderTask/fleet/new", "Submit a job to the render pool."),
             ("PackageRevision/fleet/new", "Note that the revision gets the number 1."),
             ("Package/fleet/shop/web", "None: the object waits for a change."),
-            (
-                "Restore/fleet/nightly",
-                "Wait up to 1440 min, then remove the label velero.io/restore-name from ",
-            ),
             ("Registry/platform/charts", write),
             ("RegistryDiscovery/platform/charts", "None: the object waits for a change."),
             ("ComponentDiscovery/fleet/new", "None: the object waits for a change."),

@@ -9,7 +9,7 @@ use test_support::Simulation;
 
 use crate::fleet::{OWN_KINDS, USER_KINDS, plural};
 
-/// The label that Velero gives to what it restores. Here only RenderBindings, late objects and overwritten ones have it.
+/// The label that Velero gives to what it restores. Here only RenderBindings have it, for the checks of deletions.
 pub const RESTORED: &str = "velero.io/restore-name";
 
 /// The objects that are not restored yet, in reverse order.
@@ -54,12 +54,10 @@ impl Backup {
         }
     }
 
-    /// Restores the objects of users, overwriting existing ones, as `--existing-resource-policy=update` does. `name` is the
-    /// name of the restore.
-    pub async fn overwrite(self, sim: &Simulation, name: &str) {
+    /// Restores the objects of users, overwriting existing ones, as `--existing-resource-policy=update` does.
+    pub async fn overwrite(self, sim: &Simulation) {
         let is_of_user = |it: &Value| USER_KINDS.iter().any(|(kind, _)| it["kind"] == *kind);
-        for mut object in self.0.into_iter().rev().filter(is_of_user) {
-            object["metadata"]["labels"][RESTORED] = json!(name);
+        for object in self.0.into_iter().rev().filter(is_of_user) {
             let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"]
                 .map(|at| object.pointer(at).unwrap().as_str().unwrap().to_owned());
             if sim.server.get_object(&kind, &namespace, &name).is_none() {
@@ -71,8 +69,9 @@ impl Backup {
                 object["apiVersion"].as_str().unwrap(),
                 plural(&kind)
             );
-            let patch = ["/spec", "/metadata/labels", "/metadata/annotations"]
-                .map(|at| json!({ "op": "add", "path": at, "value": object.pointer(at) }));
+            let patch = ["/spec", "/metadata/labels", "/metadata/annotations"].map(
+                |at| json!({ "op": "add", "path": at, "value": object.pointer(at).unwrap_or(&json!({})) }),
+            );
             let request = http::Request::patch(path).header("content-type", "application/json-patch+json");
             let request = request.body(json!(patch).to_string().into_bytes()).unwrap();
             match sim.client.request::<Value>(request).await {
@@ -84,13 +83,9 @@ impl Backup {
         }
     }
 
-    /// Takes out the objects that `is_late` selects, and labels them as Velero does.
+    /// Takes out the objects that `is_late` selects.
     pub fn split_off(&mut self, is_late: impl Fn(&Value) -> bool) -> Self {
-        let mut late: Vec<_> = self.0.extract_if(.., |object| is_late(object)).collect();
-        for object in &mut late {
-            object["metadata"]["labels"][RESTORED] = json!("simulation");
-        }
-        Self(late)
+        Self(self.0.extract_if(.., |object| is_late(object)).collect())
     }
 
     /// Returns the number of objects that are not restored yet.

@@ -9,8 +9,6 @@ use test_support::scene::{
 };
 use test_support::{Simulation, on_paused_time, options, test_servers};
 
-use crate::stories::backups::{LABEL, OVER_A_DAY};
-
 /// Long enough for every retry, so that a loop would show.
 const WHILE: Duration = Duration::from_secs(3_600);
 /// The most requests that one invalid object may cause in that time: retries with backoff, and no loop.
@@ -324,24 +322,6 @@ fn an_unreadable_render_binding_protects_its_artifact_and_blocks_nothing_else() 
         sim.delete(&format!("{HERE}/renderbindings/strange")).await;
         until_all_gone(&sim).await;
         sim.shut_down().await;
-    });
-}
-
-#[test]
-fn the_label_of_a_restore_stays_for_an_unreadable_target() {
-    on_paused_time(|| async {
-        let sim = without_schema(&["Target"]);
-        install_platform(&sim);
-        sim.server.install(object("Target", "fleet", "strange", json!({ "formerNames": 1 }))).unwrap();
-        sim.patch("releases", "fleet", "web", json!({ "metadata": { "labels": { LABEL: "nightly" } } }))
-            .await;
-        let label =
-            || sim.server.get_object("Release", "fleet", "web").unwrap()["metadata"]["labels"][LABEL].take();
-        pass(OVER_A_DAY).await;
-        assert_eq!(label(), "nightly");
-        sim.delete(&format!("{HERE}/targets/strange")).await;
-        pass(OVER_A_DAY).await;
-        assert_eq!(label(), Value::Null);
     });
 }
 

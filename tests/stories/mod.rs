@@ -40,7 +40,6 @@ mod replaced_charts;
 mod reports;
 mod request_counts;
 mod restore;
-mod restore_labels;
 mod rollouts;
 mod settings;
 mod signing;

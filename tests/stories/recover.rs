@@ -22,6 +22,8 @@ use test_support::recover::{self, defaults};
 use test_support::scene::{install_platform, install_target, object, pass};
 use test_support::{REGISTRY, Simulation, on_paused_time, options, start, test_servers};
 
+use crate::stories::restore::accept;
+
 const TARGETS: [&str; 2] = ["one", "two"];
 const MOMENT: Duration = Duration::from_secs(30);
 
@@ -252,7 +254,7 @@ fn after_a_rebuild_the_agents_report_again_and_what_differs_from_git_is_listed()
             "Release fleet/web is held:",
             "runs on fleet/one, fleet/two",
             "    solar-controller accept-restore fleet/web",
-            "lost the pauses and suspensions",
+            "lost the pauses, undos and suspensions",
         ];
         assert_has(&said, &expected);
         assert_eq!(world.replicas(), [5, 5]);
@@ -384,6 +386,7 @@ fn the_original_of_a_snapshot_stops_and_can_take_the_fleet_back() {
         assert_eq!(world.replicas(), [2, 2], "{said}");
         let is_marked = |it: Value| it["metadata"]["annotations"][REPLACED_ANNOTATION].is_string();
         assert!(!world.hubs[0].server.objects("RenderArtifact").any(is_marked), "{said}");
+        accept(&world.hubs[0], "web").await;
         world.change(0, 4).await;
         world.change(1, 5).await;
         assert_eq!((world.replicas(), reason(1)), (vec![json!(4); 2], "Replaced".to_owned()));

@@ -10,9 +10,11 @@ use clap::Parser as _;
 use kube_embedded::{Server, TokioClock};
 use oci_embedded::RegistryOperation;
 use serde_json::{Value, json};
+use solar_api::names::{ACCEPT_RESTORE_ANNOTATION, WRITER_ANNOTATION};
 use solar_controller::actors::shared::app::Options;
 use solar_controller::cli::steer::accept_restore;
 use solar_controller::cli::{Cli, Command};
+use test_support::fleet::{command, counts, edit, reason, release, replicas, stages};
 use test_support::scene::{
     HERE, RELEASE, install_platform, install_target, is_ready, object, pass, until_all_gone,
 };
@@ -88,6 +90,25 @@ fn restored_from(snapshot: &Path, old: Simulation, options: Options) -> Simulati
     Simulation { server, store: old.store, client, running }
 }
 
+/// Runs `recover` without waiting for reports, and lets the Targets settle.
+pub async fn recover(sim: &Simulation) {
+    pass(Duration::from_mins(5)).await;
+    let options = solar_recover::Options { timeout: Duration::ZERO, ..test_support::recover::defaults() };
+    test_support::recover::run(sim, "here", &options).await;
+    pass(Duration::from_mins(10)).await;
+}
+
+/// Runs `accept-restore` for a Release in `fleet`, and lets the Targets settle. Returns the first line of its output.
+pub async fn accept(sim: &Simulation, release: &str) -> String {
+    let line = ["solar-controller", "accept-restore", release, "-n", "fleet"];
+    let Command::AcceptRestore(args) = Cli::try_parse_from(line).unwrap().command else { unreachable!() };
+    let mut said = Vec::new();
+    let done = accept_restore::execute(&args, &sim.client, |line| said.push(line.to_owned())).await;
+    done.unwrap_or_else(|why| panic!("{why}\n{}", sim.describe()));
+    pass(Duration::from_mins(5)).await;
+    said.remove(0)
+}
+
 /// Changes the values of the release, and waits for the next bootstrap chart.
 async fn change(sim: &Simulation, replicas: i64) {
     let before = sim.server.get_object("Target", "fleet", "one").unwrap();
@@ -104,126 +125,180 @@ async fn change(sim: &Simulation, replicas: i64) {
 /// charts that were pushed since then, under the tags that come next.
 #[test]
 fn after_restoring_an_old_snapshot_the_next_bootstrap_chart_gets_an_unused_version() {
-    for accepts in [true, false] {
+    on_paused_time(|| async {
+        let folder = tempfile::tempdir().unwrap();
+        let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
+        let sim = ready_on_disk(&live, options_keeping_charts()).await;
+        change(&sim, 2).await;
+        pass(Duration::from_secs(60)).await;
+        std::fs::copy(&live, &snapshot).unwrap();
+        change(&sim, 3).await;
+        change(&sim, 4).await;
+        let mut options = options_keeping_charts();
+        options.artifact.check_interval = Some(Duration::from_secs(6 * 3_600));
+        let sim = restored_from(&snapshot, sim, options);
+        let warning = |sim: &Simulation| {
+            let mut events = sim.server.objects("Event");
+            events.find(|event| event["reason"] == "LaterBootstrap")?["message"].as_str().map(str::to_owned)
+        };
+        sim.until("users are told about the later charts", |sim| warning(sim).is_some()).await;
+        assert!(warning(&sim).unwrap().contains("fleet/bootstrap-one:v0.0.4"), "{:?}", warning(&sim));
+        let status =
+            |sim: &Simulation| sim.server.get_object("Target", "fleet", "one").unwrap()["status"].take();
+        let tags = sim.tags();
+        sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": 9 } } })).await;
+        pass(Duration::from_mins(10)).await;
+        let (_, reason, message) = sim.condition("Target", "fleet", "one", "Ready").unwrap();
+        assert_eq!((&*reason, sim.tags()), ("Outdated", tags), "{message}");
+
+        recover(&sim).await;
+        sim.until("the Target goes on from the later chart", |sim| {
+            status(sim)["bootstrapVersion"] == 5 && status(sim)["held"][0]["reason"] == "Restored"
+        })
+        .await;
+        pass(Duration::from_secs(60)).await;
+        let before = sim.server.resource_version();
+        pass(Duration::from_secs(600)).await;
+        assert_eq!(sim.server.resource_version(), before, "a held Release causes no writes");
+
+        sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": 5 } } })).await;
+        pass(Duration::from_mins(10)).await;
+        assert_eq!(status(&sim)["held"][0]["reason"], "Restored", "an edit does not end the hold");
+        assert_eq!(accept(&sim, "--all").await, "fleet/web: held on 1 Target");
+        sim.until("the hold is over", |sim| {
+            is_ready(sim, "one") && status(sim)["bootstrapVersion"] == 6 && status(sim)["held"].is_null()
+        })
+        .await;
+        sim.delete(&format!("{HERE}/targets/one")).await;
+        // No object refers to the charts that were pushed after the snapshot and skipped.
+        sim.until("its charts are gone", |sim| {
+            let unknown =
+                |tag: &String| [3, 4].iter().any(|version| tag.contains(&format!(":v0.0.{version}")));
+            sim.server.count("RenderArtifact") == 0 && sim.tags().iter().all(unknown)
+        })
+        .await;
+        sim.shut_down().await;
+    });
+}
+
+/// A canary `one` and a Target `two` whose stage has the settings `rest`. Both run one replica.
+async fn staged_on_disk(path: &Path, canary: Value, rest: Value) -> Simulation {
+    let sim = ready_on_disk(path, options_keeping_charts()).await;
+    install_target(&sim, "two", "charts");
+    sim.patch("targets", "fleet", "one", json!({ "metadata": { "labels": { "ring": "c" } } })).await;
+    let mut spec = stages(canary, rest);
+    spec["rollout"]["gate"] = "Rendered".into();
+    edit(&sim, spec).await;
+    sim
+}
+
+fn holders(sim: &Simulation) -> Vec<Value> {
+    let targets = sim.server.objects("Target").filter(|it| it["status"]["held"][0]["reason"] == "Restored");
+    targets.map(|it| it["metadata"]["name"].clone()).collect()
+}
+
+#[test]
+fn a_change_that_was_under_way_after_the_backup_is_held_and_then_needs_its_approval() {
+    on_paused_time(|| async {
+        let folder = tempfile::tempdir().unwrap();
+        let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
+        let sim = staged_on_disk(&live, json!({}), json!({ "approval": "Manual" })).await;
+        std::fs::copy(&live, &snapshot).unwrap();
+        edit(&sim, replicas(2)).await;
+        command(&sim, &["approve"]).await.unwrap();
+        edit(&sim, replicas(3)).await;
+
+        let sim = restored_from(&snapshot, sim, options_keeping_charts());
+        edit(&sim, replicas(3)).await;
+        recover(&sim).await;
+        assert_eq!((counts(&sim), holders(&sim)), (vec![3, 2], vec!["two".into()]), "{}", sim.describe());
+        // An undo must not lead to the stable revision of the backup.
+        assert!(release(&sim)["status"]["rollout"]["stable"].as_str().is_none_or(str::is_empty));
+        accept(&sim, "web").await;
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 2], "AwaitingApproval".into()));
+        assert!(!sim.describe().contains("does not exist"), "{}", sim.describe());
+        command(&sim, &["approve"]).await.unwrap();
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 3], "Complete".into()));
+    });
+}
+
+#[test]
+fn an_accepted_release_takes_its_stages_although_it_was_stable_in_the_backup() {
+    on_paused_time(|| async {
+        let folder = tempfile::tempdir().unwrap();
+        let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
+        let sim = staged_on_disk(&live, json!({}), json!({ "approval": "Manual" })).await;
+        // This one is from an earlier restore, and does not count again.
+        let earlier = json!({ "metadata": { "annotations": { ACCEPT_RESTORE_ANNOTATION: "earlier" } } });
+        sim.patch("releases", "fleet", "web", earlier).await;
+        pass(Duration::from_mins(1)).await;
+        std::fs::copy(&live, &snapshot).unwrap();
+        edit(&sim, replicas(2)).await;
+        command(&sim, &["approve"]).await.unwrap();
+
+        let sim = restored_from(&snapshot, sim, options_keeping_charts());
+        recover(&sim).await;
+        assert_eq!((counts(&sim), holders(&sim).len()), (vec![2, 2], 2), "{}", sim.describe());
+        accept(&sim, "web").await;
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![1, 2], "AwaitingApproval".into()));
+        command(&sim, &["approve"]).await.unwrap();
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![1, 1], "Complete".into()));
+    });
+}
+
+/// Only the canary has got charts since, so only the registry knows that something has happened.
+#[test]
+fn a_change_that_was_undone_or_paused_after_the_backup_reaches_no_further_cluster() {
+    for (verb, is_in_backup, running, held) in [
+        ("undo", true, [1, 1], vec!["one", "two"]),
+        ("undo", false, [1, 1], vec!["one", "two"]),
+        ("pause", false, [2, 1], vec!["two"]),
+    ] {
         on_paused_time(move || async move {
             let folder = tempfile::tempdir().unwrap();
             let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
-            let sim = ready_on_disk(&live, options_keeping_charts()).await;
-            change(&sim, 2).await;
-            pass(Duration::from_secs(60)).await;
+            let sim = staged_on_disk(&live, json!({ "soak": "10m" }), json!({})).await;
             std::fs::copy(&live, &snapshot).unwrap();
-            change(&sim, 3).await;
-            change(&sim, 4).await;
-            let mut options = options_keeping_charts();
-            options.artifact.check_interval = Some(Duration::from_secs(6 * 3_600));
-            let sim = restored_from(&snapshot, sim, options);
-            let warning = |sim: &Simulation| {
-                let mut events = sim.server.objects("Event");
-                events.find(|event| event["reason"] == "LaterBootstrap")?["message"]
-                    .as_str()
-                    .map(str::to_owned)
-            };
-            sim.until("users are told about the later charts", |sim| warning(sim).is_some()).await;
-            assert!(warning(&sim).unwrap().contains("fleet/bootstrap-one:v0.0.4"), "{:?}", warning(&sim));
-            let status =
-                |sim: &Simulation| sim.server.get_object("Target", "fleet", "one").unwrap()["status"].take();
-            sim.until("the Target goes on from the later chart", |sim| {
-                status(sim)["bootstrapVersion"] == 5 && status(sim)["held"][0]["reason"] == "Restored"
-            })
-            .await;
-            pass(Duration::from_secs(60)).await;
-            let before = sim.server.resource_version();
-            pass(Duration::from_secs(600)).await;
-            assert_eq!(sim.server.resource_version(), before, "a held Release causes no writes");
-
-            if accepts {
-                let line = ["solar-controller", "accept-restore", "--all"];
-                let Command::AcceptRestore(args) = Cli::try_parse_from(line).unwrap().command else {
-                    unreachable!()
-                };
-                let mut said = Vec::new();
-                accept_restore::execute(&args, &sim.client, |line| said.push(line.to_owned())).await.unwrap();
-                assert_eq!(said[0], "fleet/web: held on 1 Target");
-            } else {
-                change(&sim, 5).await;
+            edit(&sim, replicas(2)).await;
+            if is_in_backup {
+                std::fs::copy(&live, &snapshot).unwrap();
             }
-            sim.until("the hold is over", |sim| {
-                is_ready(sim, "one") && status(sim)["bootstrapVersion"] == 6 && status(sim)["held"].is_null()
-            })
-            .await;
-            sim.delete(&format!("{HERE}/targets/one")).await;
-            // No object refers to the charts that were pushed after the snapshot and skipped.
-            sim.until("its charts are gone", |sim| {
-                let unknown =
-                    |tag: &String| [3, 4].iter().any(|version| tag.contains(&format!(":v0.0.{version}")));
-                sim.server.count("RenderArtifact") == 0 && sim.tags().iter().all(unknown)
-            })
-            .await;
-            sim.shut_down().await;
+            command(&sim, &[verb]).await.unwrap();
+            pass(Duration::from_mins(15)).await;
+
+            let sim = restored_from(&snapshot, sim, options_keeping_charts());
+            edit(&sim, replicas(2)).await;
+            pass(Duration::from_mins(15)).await;
+            assert_eq!(reason(&sim, "RolledOut"), "Progressing", "{}", sim.describe());
+            recover(&sim).await;
+            pass(Duration::from_mins(15)).await;
+            assert_eq!(counts(&sim), running, "{verb}: {}", sim.describe());
+            assert_eq!(holders(&sim), held, "{verb}");
+
+            // The acceptance begins with the canary, even if the backup says that it has passed.
+            accept(&sim, "web").await;
+            assert_eq!(counts(&sim), [2, 1], "{verb}: {}", sim.describe());
+            pass(Duration::from_mins(10)).await;
+            assert_eq!(counts(&sim), [2, 2], "{verb}: {}", sim.describe());
         });
     }
 }
 
 #[test]
-fn a_restore_in_mid_rollout_changes_nothing_until_git_is_applied_and_then_needs_no_command() {
-    use test_support::fleet::{command, counts, edit, reason, release, replicas, stages};
+fn a_new_writer_without_a_restore_holds_nothing_that_waits_for_its_stage() {
     on_paused_time(|| async {
         let folder = tempfile::tempdir().unwrap();
-        let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
-        let mut options = options_keeping_charts();
-        options.artifact.check_interval = Some(Duration::from_hours(6));
-        let sim = ready_on_disk(&live, options.clone()).await;
-        install_target(&sim, "two", "charts");
-        sim.patch("targets", "fleet", "one", json!({ "metadata": { "labels": { "ring": "c" } } })).await;
-        let mut spec = stages(json!({}), json!({ "approval": "Manual" }));
-        spec["rollout"]["gate"] = "Rendered".into();
-        edit(&sim, spec).await;
-        std::fs::copy(&live, &snapshot).unwrap();
+        let sim =
+            staged_on_disk(&folder.path().join("live"), json!({}), json!({ "approval": "Manual" })).await;
         edit(&sim, replicas(2)).await;
-        command(&sim, &["approve"]).await.unwrap();
-        edit(&sim, replicas(3)).await;
-
-        let sim = restored_from(&snapshot, sim, options);
+        for target in ["one", "two"] {
+            let renewed = json!({ "metadata": { "annotations": { WRITER_ANNOTATION: "3-token" } } });
+            sim.patch("targets", "fleet", target, renewed).await;
+        }
         pass(Duration::from_mins(5)).await;
-        assert_eq!(
-            (counts(&sim), reason(&sim, "Deliverable")),
-            (vec![3, 2], "Held".into()),
-            "{}",
-            sim.describe()
-        );
-        edit(&sim, replicas(3)).await;
-        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 2], "AwaitingApproval".into()));
-        assert!(release(&sim)["status"]["rollout"]["stable"].as_str().is_none_or(str::is_empty));
-        assert!(!sim.describe().contains("does not exist"), "{}", sim.describe());
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![2, 1], "AwaitingApproval".into()));
         command(&sim, &["approve"]).await.unwrap();
-        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 3], "Complete".into()));
-        sim.shut_down().await;
-    });
-}
-
-/// The snapshot says that the canary has passed. Only the registry knows that the change was undone afterwards.
-#[test]
-fn a_rollout_from_a_snapshot_does_not_go_on_with_a_revision_that_its_canary_has_left() {
-    use test_support::fleet::{command, counts, edit, replicas, stages};
-    on_paused_time(|| async {
-        let folder = tempfile::tempdir().unwrap();
-        let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
-        let sim = ready_on_disk(&live, options_keeping_charts()).await;
-        install_target(&sim, "two", "charts");
-        sim.patch("targets", "fleet", "one", json!({ "metadata": { "labels": { "ring": "c" } } })).await;
-        let mut spec = stages(json!({ "soak": "10m" }), json!({}));
-        spec["rollout"]["gate"] = "Rendered".into();
-        edit(&sim, spec).await;
-        edit(&sim, replicas(2)).await;
-        assert_eq!(counts(&sim), [2, 1]);
-        std::fs::copy(&live, &snapshot).unwrap();
-        command(&sim, &["undo"]).await.unwrap();
-        pass(Duration::from_mins(15)).await;
-
-        let sim = restored_from(&snapshot, sim, options_keeping_charts());
-        pass(Duration::from_mins(15)).await;
-        assert_eq!(counts(&sim), [1, 1], "{}", sim.describe());
-        sim.shut_down().await;
+        assert_eq!((counts(&sim), holders(&sim)), (vec![2, 2], vec![]), "{}", sim.describe());
     });
 }
 
@@ -242,14 +317,8 @@ fn charts_that_were_deleted_after_a_snapshot_are_pushed_again_within_minutes_of_
         change(&sim, 2).await;
         sim.until("the first charts are deleted", |sim| sim.tags().is_disjoint(&charts)).await;
         let sim = restored_from(&snapshot, sim, options);
-        let is_held = |sim: &Simulation| {
-            sim.server.get_object("Target", "fleet", "one").unwrap()["status"]["held"][0]["reason"]
-                == "Restored"
-        };
-        sim.until("the Target has found its later chart", is_held).await;
-        let accepted =
-            json!({ "metadata": { "annotations": { solar_api::names::ACCEPT_RESTORE_ANNOTATION: "1" } } });
-        sim.patch("releases", "fleet", "web", accepted).await;
+        recover(&sim).await;
+        accept(&sim, "web").await;
         // The Target has gone on from the later bootstrap chart.
         let release = charts.iter().find(|tag| tag.contains("release-web")).unwrap();
         sim.until("its release chart is back", |sim| is_ready(sim, "one") && sim.tags().contains(release))

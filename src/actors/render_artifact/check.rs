@@ -169,7 +169,7 @@ pub(super) fn tell_of_later_bootstrap(
     }
     let note = format!(
         "The registry has {}:{}, which is later than the bootstrap chart of this Target, probably because the API server was \
-         restored from a backup. The Target goes on from that chart, and holds each workload that differs from it",
+         restored from a backup. Apply git, and then run `solar-controller recover`",
         artifact.coordinates.repository,
         layout::bootstrap_tag(highest)
     );

@@ -30,7 +30,6 @@ use solar_core::store::table::AnyTable;
 use solar_core::store::triggers::Triggers;
 use solar_core::target_report::CachedReport;
 use solar_core::targets::CachedTarget;
-use solar_core::targets::restore_labels::RESTORE;
 
 use crate::actors::binding::BindingKind;
 use crate::actors::component_version::ComponentVersionKind;
@@ -44,7 +43,6 @@ use crate::actors::registry::RegistryStatusKind;
 use crate::actors::release::ReleaseKind;
 use crate::actors::render_artifact::RenderArtifactKind;
 use crate::actors::render_task::RenderTaskKind;
-use crate::actors::restore::RestoreKind;
 use crate::actors::shared::app::{App, Options};
 use crate::actors::shared::explain::Explain;
 use crate::actors::target_report::TargetReportKind;
@@ -234,14 +232,7 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
         ObjectKind::of::<api::RenderArtifact, CachedRenderArtifact>().with::<RenderArtifactKind>(CHARTS),
         ObjectKind::of::<api::RenderBinding, CachedRenderBinding>(),
         ObjectKind::of::<api::RenderTask, CachedRenderTask>().with::<RenderTaskKind>(CHARTS),
-        ObjectKind::of::<api::Target, CachedTarget>().with::<TargetKind>(CHARTS).with::<RestoreKind>(&[
-            "Profile",
-            "ReferenceGrant",
-            "Release",
-            "ReleaseBinding",
-            "RenderTask",
-            "Target",
-        ]),
+        ObjectKind::of::<api::Target, CachedTarget>().with::<TargetKind>(CHARTS),
         ObjectKind::of::<api::TargetReport, CachedReport>()
             .with::<TargetReportKind>(&["Target", "TargetReport"]),
         ObjectKind {
@@ -308,14 +299,14 @@ pub fn chosen_actors(options: &Options) -> Vec<&'static ActorsOfKind> {
 pub fn of_actor(actor: ActorKind) -> Option<&'static ObjectKind> {
     let name = if actor == PROFILE_BINDINGS { "Target" } else { actor.0 };
     let is_named = |kind: &&ObjectKind| kind.name == name || kind.actors.iter().any(|it| it.kind.0 == name);
-    // Packages and restores are not objects.
-    kinds().iter().find(is_named).filter(|_| ![PACKAGE, RESTORE].contains(&actor))
+    // Packages are not objects.
+    kinds().iter().find(is_named).filter(|_| actor != PACKAGE)
 }
 
 /// Returns whether each object of their kind has one of these actors. A Target's actor for its Profile bindings only exists while
-/// there is work. Those of a package and of a restore are shared by many objects.
+/// there is work. That of a package is shared by many objects.
 pub fn is_of_every_object(actor: ActorKind) -> bool {
-    ![PROFILE_BINDINGS, PACKAGE, RESTORE].contains(&actor)
+    ![PROFILE_BINDINGS, PACKAGE].contains(&actor)
 }
 
 /// Returns the entry of these actors.

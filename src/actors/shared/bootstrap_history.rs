@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use jiff::Timestamp;
 use oci_registry::{
     Digest, Endpoint, MANIFEST_MEDIA_TYPE, Manifest, OciError, Reference, chart_layer,
     is_placeholder_manifest,
@@ -14,6 +13,7 @@ use solar_core::charts::layout;
 use solar_core::naming::identity::Workload;
 use solar_core::naming::object::ObjectName;
 use solar_core::registry::CachedRegistry;
+use solar_core::render_artifact::Claim;
 use solar_core::render_task::InstalledRelease;
 use solar_core::targets::{self, CachedTarget, EarlierCharts, HistoryLookUp, Installation};
 use solar_render::TargetKeys;
@@ -21,7 +21,7 @@ use solar_render::limits::MAX_CHART;
 
 use super::app::App;
 use super::error::failed_check;
-use super::{access, bootstrap_tags, signing};
+use super::{access, bootstrap_tags, second_writer, signing};
 
 /// What a tag among the bootstrap charts holds.
 enum Tagged {
@@ -33,13 +33,11 @@ enum Tagged {
 }
 
 /// Looks up the charts of `target` and of its former names in `registry`. `up_to` comes from the step that asks for this look-up.
-/// If the Target was restored from a backup, that backup is older than `since`.
 pub async fn look_up(
     app: Arc<App>,
     target: CachedTarget,
     registry: ObjectName,
     up_to: i64,
-    since: Timestamp,
 ) -> Result<HistoryLookUp, FailedCheck> {
     let found = app.cache.read().registries.get(&registry).cloned();
     let registry = found.ok_or_else(|| format!("Registry {registry} does not exist"))?;
@@ -56,7 +54,7 @@ pub async fn look_up(
     }
     let (address, cache) = (HistoryLookUp::address(&registry, &target.meta.name), app.cache.read());
     let mut found = HistoryLookUp::new(&cache, &target, address, up_to, own, former);
-    found.mark_later(&cache, &target, since);
+    found.mark_found(&cache, &target, app.clock.wall());
     Ok(found)
 }
 
@@ -70,6 +68,10 @@ async fn charts_of(
     let chart_path = layout::bootstrap_repository(target);
     let known = targets::known_version(&app.cache.read(), &target.namespace, &chart_path);
     let repository = registry.repository(&chart_path);
+    let claim = || {
+        let cache = app.cache.read();
+        Claim::before_push(&cache, cache.targets.get(target)?, &registry.coordinates(&chart_path, ""))
+    };
     let secret = registry.signing.as_ref().map(|secret| &secret.name);
     let (host, registry) = (&registry.hostname.host, &registry.meta.name);
     let endpoint = access::endpoint(app, "Target", &target.namespace, Some(registry), host, &repository);
@@ -81,6 +83,13 @@ async fn charts_of(
         ..failed_check(&error)
     };
     let versions = bootstrap_tags::versions(app, &endpoint, &repository, known).await.map_err(failed)?;
+    // The chart of a successor is no sign of a restore. This marks the Target as replaced, before it can take itself for outdated.
+    if let Some(claim) = versions.existing.last().filter(|it| **it > after).and_then(|_| claim()) {
+        // The check before the next push has the last word, and reports a failure.
+        let _ =
+            second_writer::verify(app, &app.patient_registry, &endpoint, &claim, Some(&versions.existing))
+                .await;
+    }
     let mut charts = EarlierCharts { highest: versions.highest, installation: None };
     for version in versions.existing.range(after + 1..).rev() {
         let tag = layout::bootstrap_tag(*version);

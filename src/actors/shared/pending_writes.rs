@@ -22,14 +22,27 @@ pub struct ObjectMemory<R, M> {
     pub pending: Option<PendingWrite<R>>,
     /// Uid of the object that `core` is about.
     pub uid: Box<str>,
+    /// How often all kinds had been listed again at the last reconcile.
+    pub relistings: u32,
     /// The rest.
     pub core: M,
 }
 
 impl<R, M: Default> Default for ObjectMemory<R, M> {
     fn default() -> Self {
-        Self { pending: None, uid: Box::default(), core: M::default() }
+        Self { pending: None, uid: Box::default(), relistings: 0, core: M::default() }
     }
+}
+
+/// Forgets the last write if all kinds were listed again since, because a restore may have taken it back. Returns whether they were.
+pub fn forget_after_relisting<A, R, M>(ctx: &Context<A>) -> bool
+where
+    A: Reconciler<App = App, Memory = ObjectMemory<R, M>>,
+{
+    let (mut memory, now) = (ctx.memory(), ctx.app.relisting.count());
+    let is_news = std::mem::replace(&mut memory.relistings, now) != now;
+    memory.pending.take_if(|_| is_news);
+    is_news
 }
 
 /// Reads the object again if the watch has not shown the actor's last write for a long time. After the API server was
@@ -40,6 +53,7 @@ where
     R: HasTable + for<'a> From<&'a K>,
     K: Namespaced,
 {
+    forget_after_relisting(ctx);
     let overdue = {
         let cache = ctx.app.cache.read();
         cache.unreadable.get(kind_name::<K>(), &ctx.key.object).is_none()

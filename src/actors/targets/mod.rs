@@ -10,7 +10,6 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::Timestamp;
 use object_actors::{Action, Context, Reconciler, Restore, Undelivered};
 use solar_api::names::{REGISTRY_REF_FINALIZER, TARGET_FINALIZER};
 use solar_api::{Registry, RenderBinding, RenderTask, Target};
@@ -25,7 +24,7 @@ use solar_core::store::actor::ActorKey;
 use solar_core::store::table::IndexKey;
 use solar_core::targets::{
     self, Acceptance, BindAnswer, CachedTarget, HistoryLookUp, Question, RecentAction, Room, TARGET,
-    TargetPlan, TargetState, TargetStep,
+    TargetPlan, TargetState, TargetStep, Versions,
 };
 use solar_core::time::retry;
 
@@ -59,6 +58,11 @@ impl Reconciler for TargetKind {
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
+        if pending_writes::forget_after_relisting(ctx) {
+            // The objects may be older than the charts that this actor has made.
+            ctx.memory().core.versions = Versions::default();
+            ctx.found = None;
+        }
         pending_writes::catch_up::<_, _, _, Target>(ctx).await?;
         if unreadable::report::<_, Target>(ctx).await? {
             // The requests are repeated once the Target is corrected.
@@ -116,12 +120,12 @@ impl Reconciler for TargetKind {
         let Some(version) = memory.core.only_version().filter(|_| memory.pending.is_none()) else {
             return Box::new(|| memory);
         };
-        let (uid, graces) = (memory.uid, memory.core.graces);
+        let (uid, relistings, graces) = (memory.uid, memory.relistings, memory.core.graces);
         Box::new(move || {
             let mut core = TargetState::default();
             core.versions.assign_version(version);
             core.graces = graces;
-            ObjectMemory { pending: None, uid, core }
+            ObjectMemory { pending: None, uid, relistings, core }
         })
     }
 }
@@ -354,9 +358,8 @@ async fn perform(
             if !ctx.is_background_running && ctx.memory().core.versions.may_look_up(now) {
                 let host =
                     ctx.app.cache.read().registries.get(registry).map(|found| found.hostname.host.clone());
-                let (app, since) = (ctx.app.clone(), restored_before(ctx, target));
                 let background_task =
-                    bootstrap_history::look_up(app, target.clone(), registry.clone(), *up_to, since);
+                    bootstrap_history::look_up(ctx.app.clone(), target.clone(), registry.clone(), *up_to);
                 ctx.run_in_background(host.as_deref().unwrap_or_default(), background_task);
             }
         }
@@ -378,18 +381,6 @@ async fn perform(
         }
     }
     Ok(Done::Now)
-}
-
-/// Returns a time before which a backup was taken, if the objects come from one. That is when this process began to lead, unless it
-/// has made charts for the Target, and so has seen the time before the restore. Nor does any edit before a renewal count, because
-/// another management cluster may have been in charge until then.
-fn restored_before(ctx: &Context<TargetKind>, target: &CachedTarget) -> Timestamp {
-    let (app, now) = (&ctx.app, ctx.app.clock.wall_exact());
-    let is_renewed = target.status.get().writer.is_some_and(|it| target.had_id(&it));
-    if is_renewed || ctx.memory().core.versions.has_assigned() {
-        return now;
-    }
-    now.saturating_sub(app.now().duration_since(app.began())).unwrap_or(now)
 }
 
 async fn write_status(

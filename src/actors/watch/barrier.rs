@@ -60,7 +60,7 @@ pub struct Barrier {
     last_round: Mutex<Option<Round>>,
     /// Unlike a watch channel, it wakes its waiters in a fixed order, which the simulation needs.
     round_has_ended: Notify,
-    /// Tells the watch that the API server is behind the cache, as after a restore.
+    /// Tells the watch to list again, because the API server may have been restored.
     pub(super) must_list: Notify,
 }
 
@@ -201,7 +201,7 @@ impl Barrier {
             // The timeout usually interrupts a retry, so the last complete attempt has the reason.
             let mut reason = Fallback::Timeout;
             let round = tokio::time::timeout(ROUND_TIMEOUT, async {
-                while let Err(failure) = self.attempt(watched).await {
+                while let Err(failure) = self.attempt(app, watched).await {
                     reason = failure;
                     if !may_retry || *self.shown.borrow() == Shown::Unknown {
                         return false;
@@ -229,7 +229,7 @@ impl Barrier {
         }
     }
 
-    async fn attempt<K, R>(&self, watched: &kube::Api<Seen<K, R>>) -> Result<(), Fallback>
+    async fn attempt<K, R>(&self, app: &App, watched: &kube::Api<Seen<K, R>>) -> Result<(), Fallback>
     where
         K: Namespaced,
         R: Triggers + for<'a> From<&'a K>,
@@ -237,8 +237,7 @@ impl Barrier {
         let Shown::Version(cached) = *self.shown.borrow() else { return Err(Fallback::IncompleteCache) };
         let current = current_version(watched).await.ok_or(Fallback::Error)?;
         if current < cached {
-            self.shows(Shown::Listing);
-            self.must_list.notify_one();
+            super::relisting::begin(app);
             return Err(Fallback::IncompleteCache);
         }
         let needed = tokio::select! {

@@ -2,6 +2,7 @@
 
 pub mod barrier;
 mod errors;
+pub mod relisting;
 mod stream;
 
 use std::collections::BTreeSet;

@@ -18,11 +18,12 @@ use solar_core::reporting::event::NewEvent;
 use solar_core::store::actor::ActorKey;
 use solar_core::store::triggers::{Affected, Listing, Triggers, cause_of_work};
 use solar_core::store::unreadable::Unreadable;
+use tokio::time::Instant;
 use tracing::Span;
 
 use super::barrier::{Barrier, Shown, current_version};
 use super::errors::{describe, is_ahead, is_list_forbidden, is_not_found, may_be_restored};
-use super::{Scopes, of_scope, tell_root};
+use super::{Scopes, of_scope, relisting, tell_root};
 use crate::actors::shared::app::App;
 use crate::actors::shared::observed::WatchState;
 use crate::adapters::kubernetes::{Namespaced, Regarding, Seen, WatchBackoff, has_porch, kind_name};
@@ -33,6 +34,8 @@ use crate::messages::root::KindSynced;
 const PAGE: u32 = 500;
 /// How often a list that waits for an outdated CRD checks it.
 const UNTIL_CURRENT: Duration = Duration::from_secs(2);
+/// A watch that fails within this time after its list has never worked. It must not keep stopping the actors.
+const AT_ONCE: Duration = Duration::from_secs(1);
 
 /// The actors that the objects of a list affect. They are woken even if the list fails: the next list does not report
 /// objects that are already in the cache as changed.
@@ -125,6 +128,7 @@ impl Stream {
         // The watcher does not say which version a list has. It has at least that of its newest object, and that from before it.
         let mut newest: Option<u64> = None;
         let mut refused = false;
+        let mut listed_at = Instant::now();
         // Affected actors are woken at the end of a list, not during it. Cached objects and the short-lived memory of
         // actors would otherwise be interleaved, and that memory could not be freed when the actors are passivated.
         let mut affected = Unwoken { app, keys: Affected::new() };
@@ -151,6 +155,7 @@ impl Stream {
             };
             if matches!(event, Ok(Event::Init)) {
                 barrier.shows(Shown::Listing);
+                relisting::list_begins(app, &name);
             }
             if is_due && let Some(objection) = app.api.objection::<K>("watch").await {
                 affected.wake();
@@ -174,7 +179,7 @@ impl Stream {
                     }
                 }
                 Ok(Event::InitDone) => {
-                    refused = false;
+                    (refused, listed_at) = (false, Instant::now());
                     if std::mem::take(&mut doubts_watch) {
                         app.observed.watch(&name, WatchState::listed_instead_of_watch);
                     } else {
@@ -249,6 +254,7 @@ impl Stream {
                             affected.wake();
                             events.set(watch());
                         }
+                        relisting::list_ends(app, &name);
                         if !tell_root(&self.root, KindSynced { kind, lacks_crd: true }).await {
                             return;
                         }
@@ -257,6 +263,9 @@ impl Stream {
                     if doubts_watch {
                         barrier.shows(Shown::Listing);
                         events.set(watch());
+                        if listed_at.elapsed() >= AT_ONCE {
+                            relisting::begin(app);
+                        }
                     }
                     tokio::time::sleep(backoff.wait()).await;
                 }
@@ -282,6 +291,7 @@ impl Stream {
 
     /// Notes that the scope is listed, and tells the root once all are. Returns `false` if the root has ended.
     async fn tell_listed(&self, kind: &'static str) -> bool {
+        relisting::list_ends(&self.app, &(kind, self.scope.clone()));
         !self.scopes.listed(self.scope.as_ref())
             || tell_root(&self.root, KindSynced { kind, lacks_crd: false }).await
     }

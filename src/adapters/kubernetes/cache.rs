@@ -131,6 +131,11 @@ impl SharedCache {
         rollout::publish(&mut self.write(), release, handed)
     }
 
+    /// See [`Cache::forget_predecessors`].
+    pub fn forget_predecessors(&self) {
+        self.write().forget_predecessors();
+    }
+
     /// Removes the object `name`. Returns the affected actors.
     pub fn remove<R: Triggers>(&self, name: &ObjectName) -> Affected {
         let mut cache = self.write();

@@ -1,7 +1,10 @@
 //! `solar-controller recover`: takes over the fleet on a new or restored management cluster.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -73,6 +76,10 @@ impl User<'_> {
 impl Ports for User<'_> {
     fn now(&self) -> Timestamp {
         self.clock.wall_exact()
+    }
+
+    async fn check_applied(&self, namespaces: &BTreeSet<Arc<str>>) -> Result<(), String> {
+        solar_pipeline::unapplied::check(&self.connection.client, namespaces, Path::new(".")).await
     }
 
     fn check_login(&self) -> Result<(), String> {

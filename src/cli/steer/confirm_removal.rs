@@ -302,30 +302,18 @@ fn is_meant(held: &HeldRelease, is_named: bool) -> bool {
 
 async fn confirm(client: &Client, target: &CachedTarget, identities: &[String]) -> Result<(), String> {
     let (meta, version) = (&target.meta, target.status.get().bootstrap_version.max(0));
-    let too_early = || {
-        format!(
-            "Target {} is being restored: run the command again when its status.restores shows that. Only the Targets \
-             above are confirmed",
-            meta.name
-        )
-    };
-    let mark = Confirmation::mark(target).ok_or_else(too_early)?;
     let annotations = identities.iter().map(|identity| {
-        Confirmation { target: mark.clone(), version, identity: identity.as_str().into() }.annotation()
+        Confirmation { target: meta.uid.clone(), version, identity: identity.as_str().into() }.annotation()
     });
     let annotations: BTreeMap<_, _> = annotations.collect();
     let patch = Patch::Merge(json!({ "metadata": { "uid": meta.uid, "annotations": annotations } }));
     let api = Api::<Target>::namespaced(client.clone(), &meta.name.namespace);
     let patched = api.patch(&meta.name.name, &PatchParams::default(), &patch).await;
-    let patched = patched.map_err(|error| {
+    patched.map(drop).map_err(|error| {
         format!(
             "cannot annotate Target {}: {}. Only the Targets above are confirmed",
             meta.name,
             Problem::from(error)
         )
-    })?;
-    if Confirmation::mark(&CachedTarget::from(&patched)) != Some(mark) {
-        return Err(too_early());
-    }
-    Ok(())
+    })
 }

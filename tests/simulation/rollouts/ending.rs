@@ -43,6 +43,8 @@ impl World {
 
     /// Does what the rollout waits for.
     async fn help(&mut self) {
+        // A restored Target holds a Release that has changed while it was suspended, for example.
+        crate::person::accept(&self.sim.client, &["accept-restore", "--all"]).await.ok();
         match self.rolled_out("reason") {
             "AwaitingApproval" => self.approve().await,
             "Paused" | "Withdrawn" if self.is_settled() => self.resume().await,

@@ -1,7 +1,7 @@
 //! The story of stale caches. Users unbind and bind a Release, edit it, and keep charts with RenderBindings of their own. Meanwhile
 //! the watches of bindings are minutes late, and the store of the API server is restored under the running controller.
 //!
-//! The promise is that no workload and no tag with a binding is lost.
+//! The promise is that no workload and no tag with a binding is lost, and that an outdated Target pushes no chart before `recover`.
 
 mod address;
 mod judge;
@@ -16,14 +16,15 @@ use oci_embedded::{Access, Behaviour, RegistryStore};
 use serde_json::{Value, json};
 use solar_controller::actors::root;
 use solar_controller::actors::shared::app::{Options, Ports};
+use solar_core::charts::layout::parse_bootstrap_tag;
 use tempfile::TempDir;
 
 use self::address::Address;
 use self::judge::{Judge, text};
 pub use self::judge::{LOST_TAG, LOST_WORKLOAD};
 use crate::story::{in_system, install_crds, on_own_thread, paused_runtime};
-use test_support::Simulation;
 use test_support::scene::{HERE, install_platform, install_target, object, pass};
+use test_support::{Simulation, recover};
 
 const TARGETS: [&str; 2] = ["one", "two"];
 const EPISODES: u32 = 3;
@@ -154,6 +155,7 @@ impl World {
         let snapshot = self.folder.path().join(self.log.len().to_string());
         std::fs::copy(&self.store, &snapshot).unwrap();
         self.note("a snapshot is taken");
+        let known = TARGETS.map(|it| self.known_version(it));
         self.let_go().await;
         self.pause().await;
         if self.flaw != Flaw::HiddenRestore {
@@ -169,12 +171,42 @@ impl World {
                 .install(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } }))
                 .unwrap();
         }
+        // The lists that grow with the fleet end last.
+        for resource in ["targets", "rendertasks", "renderartifacts"] {
+            let slow = Fault::Delay(Duration::from_secs(self.rng.choice([0, 15]).unwrap()));
+            server.add_fault(FaultRule::new(slow).verb(Verb::List).resource(resource).times(2));
+        }
+        let pushed = TARGETS.map(|it| self.newest_version(it));
         self.address.set(Some(&server));
         (self.sim.client, self.sim.server, self.store) = (server.client("default"), server, snapshot);
         self.note("the snapshot is restored");
         self.pause().await;
         self.edit().await;
         self.pass(450).await;
+        for (at, target) in TARGETS.into_iter().enumerate().filter(|_| self.flaw != Flaw::HiddenRestore) {
+            let has_gone_on = pushed[at] > known[at] && self.newest_version(target) != pushed[at];
+            assert!(!has_gone_on, "the outdated {target} has pushed a chart\n{}", self.log.join("\n"));
+        }
+        self.note("a person recovers, and accepts what is held");
+        let options = solar_recover::Options { timeout: Duration::ZERO, ..recover::defaults() };
+        recover::run(&self.sim, "here", &options).await;
+        self.pass(60).await;
+        crate::person::accept(&self.sim.client, &["accept-restore", "--all"]).await.ok();
+        self.pass(30).await;
+    }
+
+    /// Returns the highest bootstrap version that the objects of `target` know.
+    fn known_version(&self, target: &str) -> Option<i64> {
+        let tasks = self.sim.server.objects("RenderTask").filter(|it| it["spec"]["ownerName"] == target);
+        let status =
+            self.sim.server.get_object("Target", "fleet", target)?["status"]["bootstrapVersion"].as_i64();
+        tasks.filter_map(|it| parse_bootstrap_tag(it["spec"]["tag"].as_str()?)).chain(status).max()
+    }
+
+    /// The same in the registry.
+    fn newest_version(&self, target: &str) -> Option<i64> {
+        let prefix = format!("fleet/bootstrap-{target}:");
+        self.sim.tags().iter().filter_map(|it| parse_bootstrap_tag(it.strip_prefix(&prefix)?)).max()
     }
 
     async fn edit(&mut self) {

@@ -157,8 +157,8 @@ impl World {
             self.commit_again_if_asked();
             self.accept_contents().await;
             if self.second >= self.calm_from + REACTION {
-                self.accept_other_versions().await;
-                self.accept_unedited().await;
+                self.recover_if_asked().await;
+                self.accept_restores().await;
                 self.replace_withdrawn_version().await;
             }
             self.delete_orphans().await;

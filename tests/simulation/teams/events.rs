@@ -45,7 +45,10 @@ impl World {
             self.end_api_faults();
         }
         self.require(self.ready_is_true());
-        if self.recovery.is_some() && self.rng.u32(0..4) == 0 {
+        if self.git.is_applied() && self.rng.bool() {
+            self.recover_if_asked().await;
+        }
+        if self.rng.u32(0..4) == 0 {
             self.accept_a_restore().await;
         }
     }
@@ -114,10 +117,6 @@ impl World {
         if is_plain && backup.len().is_multiple_of(3) {
             return self.overwrite(backup).await;
         }
-        if self.recovery.is_some() {
-            // Without the label and without a status, a restored Release cannot be told from a new one.
-            backup = backup.split_off(|_| true);
-        }
         self.lose_management_cluster();
         self.note("the backup is restored");
         self.versions.iter_mut().for_each(Versions::restored);
@@ -137,15 +136,16 @@ impl World {
         }
     }
 
-    /// A backup overwrites the objects under the running controller. They stay that way for longer than the removal delay.
-    /// Every restore has the same name.
+    /// A backup overwrites the objects. Nothing shows that, so the controller is stopped until git is applied again.
     async fn overwrite(&mut self, backup: Backup) {
+        self.kill();
         self.note("the backup overwrites the objects");
-        backup.overwrite(&self.sim, "nightly").await;
+        backup.overwrite(&self.sim).await;
         self.git.doubt();
-        self.git.pause(LATE);
-        self.expect_delay(LATE + AFTER_RESTORE);
-        self.pass(LATE).await;
+        while !self.git.is_applied() {
+            self.pass(3).await;
+        }
+        self.expect_delay(AFTER_RESTORE);
     }
 
     /// The management cluster is lost, and built again from git.

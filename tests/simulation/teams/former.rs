@@ -109,13 +109,9 @@ impl World {
                 }
             }
         }
-        // An artifact that a new process has never seen bound waits five minutes, or an hour if it has no chart. If the namespace
-        // has taken the Secret along before that process has read it, the artifact cannot ask who is in charge.
-        let is_left = |it: &Value| {
-            it["metadata"]["namespace"] == "fleet"
-                && it["status"]["digest"].is_string()
-                && !it["status"].to_string().contains("Secret fleet/push does not exist")
-        };
+        // An artifact that a new process has never seen bound waits five minutes, or an hour if it has no chart.
+        let is_left =
+            |it: &Value| it["metadata"]["namespace"] == "fleet" && it["status"]["digest"].is_string();
         self.pass(420).await;
         let written = self.former().writes.are_none();
         self.require(written);

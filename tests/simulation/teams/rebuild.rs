@@ -1,7 +1,7 @@
 //! The story of a rebuild. People pause and undo changes and suspend a cluster, none of which is in git. Then the management cluster is
 //! lost, and git is applied to a new one in any order, while the controller is killed. A Target may come long after the rest.
 //!
-//! The promises: no workload changes until a person acts, each difference shows as a hold, what runs everywhere needs no approval, and
+//! The promises: no workload changes until a person accepts it, each difference shows as a hold, what runs everywhere needs no approval, and
 //! all other content does.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,7 +43,8 @@ impl Rebuild {
     /// Judges what has happened on a cluster.
     pub fn hear(&self, site: &Site, news: &News) -> PromisesKept {
         for event in &news.events {
-            if self.frozen.is_some() {
+            // A Release without an entry is new.
+            if self.frozen.is_some() && !matches!(event, Event::Installed(_)) {
                 return Err(format!(
                     "{} has {event} after the rebuild, although nobody has acted",
                     site.name
@@ -179,8 +180,8 @@ impl World {
     fn differences_are_held(&self, running: &BTreeMap<(&'static str, String), u64>) -> PromisesKept {
         let mut holds_cart = false;
         for (site, app) in SITES.into_iter().flat_map(|site| self.apps.values().map(move |app| (site, app))) {
-            let differs =
-                app.sites.contains(site) && running.get(&(site, app.chart.to_owned())) != Some(&app.commit);
+            let differs = app.sites.contains(site)
+                && running.get(&(site, app.chart.to_owned())).is_some_and(|it| *it != app.commit);
             let target = self.sim.server.get_object("Target", "fleet", site).unwrap_or_default();
             let release = format!("{}/{}", app.team(), app.release_name());
             let mut held = target["status"]["held"].as_array().into_iter().flatten();
@@ -197,15 +198,18 @@ impl World {
         Ok(())
     }
 
-    /// People accept what is held, or commit again. The cart then has time to pass its approval by mistake.
+    /// People accept what is held, perhaps after a further commit. The cart then has time to pass its approval by mistake.
     async fn decide_about_holds(&mut self) {
         if self.rng.bool() {
+            let held = self.held_after_restore();
             self.commit(&ALL, "the teams have looked");
-        } else {
-            let (Ok(answer) | Err(answer)) =
-                person::accept(&self.sim.client, &["accept-restore", "--all"]).await;
-            self.note(format!("accept-restore --all: {answer}"));
+            self.pass(DELAY).await;
+            if self.held_after_restore() != held {
+                self.require(Err(format!("a commit has changed the holds {held:?}")));
+            }
         }
+        let (Ok(answer) | Err(answer)) = person::accept(&self.sim.client, &["accept-restore", "--all"]).await;
+        self.note(format!("accept-restore --all: {answer}"));
         self.pass(2 * DELAY).await;
     }
 

@@ -1,5 +1,5 @@
-//! What the story has in addition if it is about recovery: the store of the API server is restored from a snapshot, which leaves
-//! no label and keeps all uids, and pipelines push a version again with other content.
+//! What the story has in addition if it is about recovery: the store of the API server is restored from a snapshot, which
+//! keeps all uids, and pipelines push a version again with other content.
 //!
 //! The promise is that no cluster goes back to older content, unless a person has asked for that.
 
@@ -14,8 +14,8 @@ use solar_recover::Options;
 use tempfile::TempDir;
 use test_support::recover;
 
-use super::app::{ALL, App, Source};
-use super::judge::{PromisesKept, commit};
+use super::app::{ALL, App, SITES, Source};
+use super::judge::{DELAY, PromisesKept, commit};
 use super::platform;
 use super::site::{News, Site};
 use super::world::World;
@@ -118,21 +118,8 @@ impl World {
         }
     }
 
-    /// Returns whether the status of each Release describes its spec. Otherwise the edit in a backup counts as one after its restore.
-    fn has_seen_all_edits(&self) -> bool {
-        let is_seen = |release: serde_json::Value| {
-            release["status"]["observedGeneration"] == release["metadata"]["generation"]
-        };
-        self.sim.server.objects("Release").all(is_seen)
-    }
-
     /// A snapshot is taken, and restored after some more changes. The GitOps tool comes back later.
     async fn restore_snapshot(&mut self) {
-        // A Target without a chart of its own looks like one from git after the restore.
-        let has_charts = self.sim.server.objects("Target").all(|it| it["status"]["chartURL"].is_string());
-        if !self.has_seen_all_edits() || !has_charts {
-            return;
-        }
         let snapshot = self.recovery().take_snapshot();
         self.note("a snapshot is taken");
         for _ in 0..self.rng.u32(1..4) {
@@ -169,56 +156,39 @@ impl World {
         }
     }
 
-    /// Returns each Release that a site holds after a restore, with that site.
-    fn held_after_restore(&self) -> Vec<(String, &Site)> {
+    /// A person runs `recover` if a Target says so.
+    pub async fn recover_if_asked(&mut self) {
+        let is_outdated =
+            |site| self.sim.condition("Target", "fleet", site, "Ready").is_some_and(|it| it.1 == "Outdated");
+        if SITES.into_iter().any(is_outdated) {
+            let options = Options { timeout: Duration::ZERO, ..recover::defaults() };
+            let said = recover::run(&self.sim, "here", &options).await.1;
+            self.note(format!("recover: {}", said.replace('\n', " ")));
+            self.expect_delay(DELAY);
+        }
+    }
+
+    /// Returns each Release that a site holds after a restore.
+    pub fn held_after_restore(&self) -> Vec<String> {
         let mut all = Vec::new();
-        for site in &self.sites {
-            let target = self.sim.server.get_object("Target", "fleet", site.name).unwrap_or_default();
-            let held = target["status"]["held"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter(|it| it["reason"] == "Restored");
-            all.extend(held.map(|it| (it["release"].as_str().unwrap().to_owned(), site)));
+        for target in self.sim.server.objects("Target") {
+            let held = target["status"]["held"].as_array().into_iter().flatten();
+            let restored = held.filter(|it| it["reason"] == "Restored");
+            all.extend(restored.map(|it| it["release"].as_str().unwrap().to_owned()));
         }
         all
     }
 
     /// A person decides that a Release from a backup is to replace what runs.
     pub async fn accept_a_restore(&mut self) {
-        if let Some((release, _)) = self.held_after_restore().into_iter().next() {
+        if let Some(release) = self.held_after_restore().into_iter().next() {
             self.accept_restore(&release).await;
         }
     }
 
-    /// The backup may have another version than the cluster, and git the same one. Only then do the last commits need a command.
-    pub async fn accept_other_versions(&mut self) {
-        let has_other_version = |(release, site): &(String, &Site)| {
-            let (app, (team, name)) = (&self.apps[chart_of(release)], release.split_once('/').unwrap());
-            let release = self.sim.server.get_object("Release", team, name).unwrap_or_default();
-            site.workload(app.chart).is_some_and(|it| match release["status"]["chart"]["digest"].as_str() {
-                Some(digest) => it.reference.digest.as_deref() != Some(digest),
-                None => it.reference.tag.as_deref() != Some(app.version),
-            })
-        };
-        let stuck = self.held_after_restore().into_iter().find(has_other_version);
-        if let Some((release, _)) = stuck {
-            self.accept_restore(&release).await;
-        }
-    }
-
-    /// The last commit may have come with a rebuild, or before it. Only then is it no edit that ends a hold.
-    pub async fn accept_unedited(&mut self) {
-        let is_unedited = |(release, site): &(String, &Site)| {
-            let (team, name) = release.split_once('/').unwrap();
-            let release = self.sim.server.get_object("Release", team, name).unwrap_or_default();
-            let target = self.sim.server.get_object("Target", "fleet", site.name).unwrap_or_default();
-            let content = &release["status"]["changes"]["content"];
-            content["initial"] == true
-                || content["time"].as_str() < target["metadata"]["creationTimestamp"].as_str()
-        };
-        let held = self.held_after_restore().into_iter().filter(is_unedited);
-        for release in held.map(|it| it.0).collect::<BTreeSet<_>>() {
+    /// Git has the last word, so a person accepts all that is still held.
+    pub async fn accept_restores(&mut self) {
+        for release in self.held_after_restore().into_iter().collect::<BTreeSet<_>>() {
             self.accept_restore(&release).await;
         }
     }

@@ -69,9 +69,7 @@ pub struct World {
 
 pub fn options(seed: u64, checks_tags: bool) -> Options {
     let passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
-    let (mut target, max_concurrent_reconciles) = (Options::default().target, crate::slots(seed));
-    // A story is much shorter than a day.
-    target.restore_lasts = Duration::from_mins(4);
+    let (target, max_concurrent_reconciles) = (Options::default().target, crate::slots(seed));
     let mut options =
         Options { seed, target, passivate_after, max_concurrent_reconciles, ..test_support::options() };
     // The check after a start is how a Target without a change learns of a restore.

@@ -9,7 +9,7 @@ use test_support::fleet::{command, counts, edit, fleet, join, reason, release, r
 use test_support::scene::{HERE, object, pass};
 use test_support::{Simulation, on_paused_time};
 
-use crate::stories::restore::{backup, restore};
+use crate::stories::restore::{accept, backup, restore};
 
 /// Long enough for the first charts, and for their reports.
 const SETTLED: Duration = Duration::from_mins(6);
@@ -110,7 +110,7 @@ fn an_edit_of_a_target_that_was_waiting_is_held_and_needs_its_approval_after_it_
 }
 
 #[test]
-fn a_revert_of_the_paused_change_repairs_the_canary_and_needs_no_command() {
+fn a_revert_of_the_paused_change_repairs_the_canary_once_it_is_accepted() {
     on_paused_time(|| async {
         let old = staged().await;
         edit(&old, replicas(2)).await;
@@ -118,6 +118,8 @@ fn a_revert_of_the_paused_change_repairs_the_canary_and_needs_no_command() {
         pass(SETTLED).await;
         edit(&sim, replicas(1)).await;
         pass(SETTLED).await;
+        assert_eq!((counts(&sim), holders(&sim)), (vec![2, 1, 1], vec!["c1".into()]), "{}", sim.describe());
+        accept(&sim, "web").await;
         assert_eq!((counts(&sim), holders(&sim)), (vec![1, 1, 1], vec![]), "{}", sim.describe());
         assert_eq!(reason(&sim, "RolledOut"), "Complete", "{}", sim.describe());
     });
@@ -144,7 +146,7 @@ fn what_the_fleet_runs_becomes_stable_so_that_a_new_cluster_gets_it_and_an_undo_
 }
 
 #[test]
-fn a_target_that_is_created_again_on_a_living_management_cluster_holds_nothing() {
+fn a_target_that_is_created_again_holds_what_has_changed_meanwhile() {
     on_paused_time(|| async {
         let sim = fleet(&["c1", "p1"]).await;
         sim.delete(&format!("{HERE}/targets/p1")).await;
@@ -152,6 +154,8 @@ fn a_target_that_is_created_again_on_a_living_management_cluster_holds_nothing()
         sim.until("the Target is gone", |sim| sim.server.count("Target") == 1).await;
         join(&sim, "p1");
         pass(SETTLED).await;
+        assert_eq!((counts(&sim), holders(&sim)), (vec![2, 1], vec!["p1".into()]), "{}", sim.describe());
+        accept(&sim, "web").await;
         assert_eq!((counts(&sim), holders(&sim)), (vec![2, 2], vec![]), "{}", sim.describe());
     });
 }
@@ -173,6 +177,8 @@ fn a_late_target_holds_the_paused_change_and_neither_a_new_cluster_nor_an_undo_s
 
         join(&sim, "p3");
         edit(&sim, replicas(3)).await;
+        assert_eq!(counts(&sim), [2, 1, 1, 0], "{}", sim.describe());
+        accept(&sim, "web").await;
         pass(SETTLED).await;
         assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 1, 1, 0], "AwaitingApproval".into()));
         assert!(!sim.describe().contains("does not exist"), "{}", sim.describe());
@@ -183,13 +189,12 @@ fn a_late_target_holds_the_paused_change_and_neither_a_new_cluster_nor_an_undo_s
 }
 
 #[test]
-fn a_team_that_applies_long_after_the_rebuild_keeps_its_paused_first_installation() {
+fn a_team_that_applies_long_after_the_rebuild_brings_back_no_removed_workload() {
     on_paused_time(|| async {
         let old = fleet(&["c1"]).await;
         let mut spec = stages(json!({}), json!({ "approval": "Manual" }));
         spec["rollout"]["firstInstall"] = "Staged".into();
         edit(&old, spec).await;
-        // This Target has had a chart, and has lost the workload. So it is like the rest of a first installation.
         join(&old, "p1");
         pass(SETTLED).await;
         old.delete(&format!("{HERE}/releasebindings/p1-web")).await;

@@ -1,6 +1,8 @@
 //! A person who runs `recover` against a simulation.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -20,6 +22,11 @@ struct Person<'a> {
 impl Ports for Person<'_> {
     fn now(&self) -> Timestamp {
         self.sim.running.app.clock.wall_exact()
+    }
+
+    /// The person has no checkout.
+    fn check_applied(&self, _: &BTreeSet<Arc<str>>) -> impl Future<Output = Result<(), String>> {
+        std::future::ready(Ok(()))
     }
 
     fn check_login(&self) -> Result<(), String> {

@@ -11,4 +11,5 @@ mod orders;
 pub mod prune;
 pub mod record;
 pub mod stamp;
+pub mod unapplied;
 pub mod wait;

@@ -12,6 +12,8 @@ use crate::effect::Effect;
 
 /// The name of a set, unless the user gives one.
 pub const DEFAULT_SET: &str = "fleet";
+/// Precedes the name of a set in that of its ConfigMap.
+pub(crate) const CONFIG_MAP_PREFIX: &str = "solar-set-";
 /// How many runs a record keeps.
 pub const MAX_RUNS: usize = 50;
 /// The entry of the ConfigMap.
@@ -31,7 +33,7 @@ pub struct Set {
 impl Set {
     /// Returns the name of the ConfigMap with its record.
     pub fn config_map(&self) -> String {
-        format!("solar-set-{}", self.name)
+        format!("{CONFIG_MAP_PREFIX}{}", self.name)
     }
 
     /// Parses the value of `--name`, which becomes a label.

@@ -11,7 +11,7 @@ use solar_core::charts::layout;
 use solar_core::naming::hash::sha256_hex;
 use solar_core::reporting::condition;
 use solar_core::target_report::{CachedReport, standing};
-use solar_core::targets::{CachedTarget, writer_id};
+use solar_core::targets::{CachedTarget, Renewal, writer_id};
 
 use crate::decide::{Chart, Done, Facts, Report, Route};
 
@@ -59,11 +59,10 @@ impl SeenTarget {
         tag.and_then(layout::parse_bootstrap_tag).unwrap_or_default()
     }
 
-    /// Returns a new value for the writer's annotation. It begins with `after`, so that a later run knows which charts it answers.
-    /// Two copies of one snapshot get different values, because no two runs have the same time.
-    pub fn new_writer(&self, after: i64, now: Timestamp) -> String {
+    /// Returns a new value for the writer's annotation. Two copies of one snapshot get different values, because no two runs have the same time.
+    pub fn new_writer(&self, renewal: Renewal, now: Timestamp) -> String {
         let unique = sha256_hex(format!("{:?} {:?} {now}", self.writer, self.resource_version).as_bytes());
-        format!("{after}-{}", &unique[..16])
+        renewal.to_text(&unique[..16])
     }
 
     pub fn facts(
@@ -90,9 +89,10 @@ impl SeenTarget {
             // A cluster can report a chart before the status names it, but not before it has an artifact.
             assigned: artifacts().map(|(version, _)| *version).fold(self.status.bootstrap_version, i64::max),
             pushed: self.pushed(),
-            renewed_after: writer.and_then(|it| it.split_once('-')?.0.parse().ok()).unwrap_or_default(),
+            renewed_after: Renewal::parse(writer).after,
             known: artifacts().filter(|(_, is_pushed)| **is_pushed).map(|(version, _)| *version).collect(),
             orphans: versions.tags.into_iter().flatten().copied().filter(is_orphan).collect(),
+            is_restored: false,
         }
     }
 
@@ -123,6 +123,8 @@ impl SeenTarget {
             |it: &Condition| it.type_ == registry_resolved::TYPE || it.reason == bootstrap_ready::FAILED;
         if has_reason(ready::TYPE, bootstrap_ready::REPLACED) {
             Chart::Replaced
+        } else if self.cached.is_outdated {
+            Chart::Outdated
         } else if self.status.writer.as_deref() == Some(&*writer_id(&self.cached.meta.uid, writer)) {
             Chart::Pushed
         } else if self.obstacle().is_some_and(has_failed) {

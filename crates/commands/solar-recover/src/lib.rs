@@ -24,6 +24,8 @@ mod tags;
 mod watch;
 mod write;
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -53,6 +55,9 @@ pub struct Options {
 pub trait Ports {
     /// Returns the time.
     fn now(&self) -> Timestamp;
+
+    /// Fails if the user's checkout has a commit that no set in `namespaces` records. The error names the `apply`.
+    fn check_applied(&self, namespaces: &BTreeSet<Arc<str>>) -> impl Future<Output = Result<(), String>>;
 
     /// Fails if no agent would accept a login for the address of the management cluster.
     fn check_login(&self) -> Result<(), String>;

@@ -42,12 +42,15 @@ struct Recovery<'a, P> {
     options: &'a Options,
     listing: Listing,
     keep: usize,
+    /// The Targets that were outdated at the beginning, and their namespaces.
+    outdated: BTreeSet<ObjectName>,
+    restored: BTreeSet<Arc<str>>,
 }
 
 /// Recovers the fleet. Once `stop` is ready, it takes no further step, and returns how far it has come.
 ///
 /// # Errors
-/// If the Targets cannot be read, or there are none. A failure for one Target is in the summary.
+/// If the Targets cannot be read, there are none, or git has to be applied first. A failure for one Target is in the summary.
 pub async fn run(
     client: &Client,
     ports: &impl Ports,
@@ -64,15 +67,22 @@ pub async fn run(
     let all = async {
         // The marks do not wait for the reports, because a cluster may be off for weeks.
         let waits = !options.is_dry_run;
+        if !recovery.outdated.is_empty() {
+            // The outdated Targets stop the rollouts, and show the restore to the next run. So they come last.
+            recovery.pursue(&mut fleet, &mut work, ("Taking over", &recovery.outdated), |_| false).await;
+        }
+        let nobody = &BTreeSet::new();
         let has_charts = recovery
-            .pursue(&mut fleet, &mut work, "Taking over", |it| waits && it == Standing::AwaitsChart)
+            .pursue(&mut fleet, &mut work, ("Taking over", nobody), |it| waits && it == Standing::AwaitsChart)
             .await;
         for namespace in recovery.taken_back(&fleet, &work) {
             let result = if waits { marks::remove(client, &namespace).await } else { Ok(()) };
             unmarked.insert(namespace, result);
         }
         if waits && has_charts {
-            recovery.pursue(&mut fleet, &mut work, "Waiting for reports", Standing::is_awaited).await;
+            recovery
+                .pursue(&mut fleet, &mut work, ("Waiting for reports", nobody), Standing::is_awaited)
+                .await;
         }
     };
     tokio::select! {
@@ -116,8 +126,16 @@ impl<'a, P: Ports> Recovery<'a, P> {
             Some(keep) => keep,
             None => tags::kept_by_controller(client).await,
         };
-        let recovery = Self { client, ports, options, listing, keep };
+        let (outdated, restored) = Default::default();
+        let mut recovery = Self { client, ports, options, listing, keep, outdated, restored };
+        let outdated =
+            fleet.readable().filter(|it| recovery.facts(&fleet, it, &Done::default()).is_outdated());
+        recovery.outdated = outdated.map(|it| it.cached.meta.name.clone()).collect();
+        recovery.restored = recovery.outdated.iter().map(|it| it.namespace.clone()).collect();
         ports.say(&recovery.found(&fleet));
+        if !recovery.outdated.is_empty() {
+            ports.check_applied(&recovery.restored).await?;
+        }
         Ok((recovery, fleet))
     }
 
@@ -133,6 +151,9 @@ impl<'a, P: Ports> Recovery<'a, P> {
             Some(format!("Found {targets}, {} with a current report.", grouped(reporting))),
             (replaced > 0)
                 .then(|| format!("Another management cluster is in charge of {}.", grouped(replaced))),
+            (!self.outdated.is_empty()).then(|| {
+                format!("The objects of {} are older than their charts.", grouped(self.outdated.len()))
+            }),
             (orphans > 0).then(|| {
                 format!("The registry has {} that no object knows.", counted(orphans, "bootstrap chart"))
             }),
@@ -144,7 +165,8 @@ impl<'a, P: Ports> Recovery<'a, P> {
         let name = &target.cached.meta.name;
         let tags = self.listing.repositories.get(name).map(|it| &it.versions);
         let versions = Versions { artifacts: fleet.artifacts_of(name), tags };
-        target.facts(fleet.reports.get(name), versions, done, self.ports.now())
+        let facts = target.facts(fleet.reports.get(name), versions, done, self.ports.now());
+        Facts { is_restored: self.restored.contains(&name.namespace), ..facts }
     }
 
     /// Returns `None` if the Target is gone, cannot be parsed, or has failed.
@@ -178,12 +200,12 @@ impl<'a, P: Ports> Recovery<'a, P> {
         marked.into_iter().filter(is_taken_back).collect()
     }
 
-    /// Takes steps until none is due, and no Target `is_awaited`. Returns `false` if the time runs out before that.
+    /// Takes the steps of all Targets but the `skipped` ones until none is due, and no Target `is_awaited`. Returns `false` if the time runs out before that.
     async fn pursue(
         &self,
         fleet: &mut Fleet,
         work: &mut BTreeMap<ObjectName, Work>,
-        verb: &'static str,
+        (verb, skipped): (&'static str, &BTreeSet<ObjectName>),
         is_awaited: impl Fn(Standing) -> bool,
     ) -> bool {
         // Each Target that is not finished is in `open`. It is decided again while it is in `changed`, unless it is `busy`.
@@ -199,7 +221,7 @@ impl<'a, P: Ports> Recovery<'a, P> {
                     continue;
                 }
                 let work = work.entry(name.clone()).or_default();
-                match self.next(fleet, &name, work) {
+                match self.next(fleet, &name, work).filter(|_| !skipped.contains(&name)) {
                     Some(Next::Take(_)) => {
                         if let Some(job) = self.job(fleet, &name, work) {
                             running.push(self.take(job));
@@ -247,8 +269,8 @@ impl<'a, P: Ports> Recovery<'a, P> {
     async fn attempt(&self, Job { target, report, step, done }: &mut Job) -> Result<bool, String> {
         let (name, writes) = (&target.cached.meta.name, !self.options.is_dry_run);
         match step {
-            Step::Annotate { renew_after, login_for } => {
-                let writer = renew_after.map(|it| target.new_writer(it, self.ports.now()));
+            Step::Annotate { renewal, login_for } => {
+                let writer = renewal.map(|it| target.new_writer(it, self.ports.now()));
                 if login_for.is_some() {
                     self.ports.check_login()?;
                 }

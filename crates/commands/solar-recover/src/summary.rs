@@ -11,8 +11,8 @@ use crate::decide::{Done, Standing};
 
 /// The most Targets that one line names.
 pub const NAMED: usize = 10;
-const STOPS: &str = "A new or restored management cluster has lost the pauses and suspensions that are not in git. Suspend and \
-                     pause again before you accept a Release, run the pipeline or commit a change.";
+const STOPS: &str = "A new or restored management cluster has lost the pauses, undos and suspensions that are not in git. Make \
+                     them again before you accept a Release or commit a change.";
 
 /// The end of a run for one Target.
 pub struct Row {

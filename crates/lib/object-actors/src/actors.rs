@@ -388,6 +388,11 @@ impl<A: Application> Actors<A> {
         self.0.limiter.open(kinds);
     }
 
+    /// Lets no reconcile start while `is_paused`. Running ones end as usual, and no wake or message is lost.
+    pub fn pause(&self, is_paused: bool) {
+        self.0.limiter.pause(is_paused);
+    }
+
     /// Returns whether actors of this kind may reconcile.
     pub fn is_open(&self, kind: &str) -> bool {
         self.0.limiter.is_open(kind)

@@ -141,6 +141,8 @@ pub(crate) struct Limiter {
 #[derive(Default)]
 struct State {
     is_closed: bool,
+    /// Whether all actors stay in their queues.
+    is_paused: bool,
     /// The kinds that may reconcile.
     open: BTreeSet<&'static str>,
     /// The actors of all other kinds.
@@ -192,7 +194,10 @@ impl Limiter {
     /// Returns a permit if an actor of `flow` does not have to wait.
     pub fn try_enter(self: &Arc<Self>, flow: &Flow) -> Option<Permit> {
         let (mut state, groups) = (self.lock(), flow.groups());
-        if state.is_closed || !state.open.contains(flow.kind) || !state.slots.try_take(&groups, self.slots())
+        if state.is_closed
+            || state.is_paused
+            || !state.open.contains(flow.kind)
+            || !state.slots.try_take(&groups, self.slots())
         {
             return None;
         }
@@ -243,6 +248,12 @@ impl Limiter {
             }
         }
         drop(state);
+        self.hand_out();
+    }
+
+    /// Keeps all actors in their queues, or lets them go on.
+    pub fn pause(self: &Arc<Self>, is_paused: bool) {
+        self.lock().is_paused = is_paused;
         self.hand_out();
     }
 
@@ -321,6 +332,9 @@ impl Limiter {
     pub fn hand_out(self: &Arc<Self>) {
         loop {
             let mut state = self.lock();
+            if state.is_paused {
+                return;
+            }
             let places = match state.gave_way_at {
                 Some(at) if at.elapsed() < GIVE_WAY => self.usual_places().div_ceil(3),
                 _ => self.usual_places() + state.extra_places,

@@ -13,6 +13,7 @@ pub const STALLED: &[&str] = &[
     releases_rendered::REGISTRY_BINDING_CONFLICT,
     releases_rendered::HELD_BACK,
     bootstrap_ready::REPLACED,
+    bootstrap_ready::OUTDATED,
     accepted::UNIQUE_NAME_TAKEN,
     accepted::INVALID_UNIQUE_NAME,
     accepted::ANTI_AFFINITY,
@@ -150,6 +151,10 @@ pub mod bootstrap_ready {
     pub const WAITING: &str = "Waiting";
     /// Another management cluster has taken over the Target's cluster.
     pub const REPLACED: &str = "Replaced";
+    /// The registry has a later chart than the Target knows, so the objects come from a backup.
+    pub const OUTDATED: &str = "Outdated";
+    /// The reasons for which a Target changes nothing until `recover` has run.
+    pub const AWAIT_RECOVERY: [&str; 2] = [REPLACED, OUTDATED];
 }
 
 /// `Ready` of a Target.
@@ -179,6 +184,7 @@ pub mod ready {
         super::releases_rendered::PENDING,
         super::bootstrap_ready::FAILED,
         super::bootstrap_ready::REPLACED,
+        super::bootstrap_ready::OUTDATED,
         super::bootstrap_ready::RENDERING,
         super::bootstrap_ready::WAITING,
     ];

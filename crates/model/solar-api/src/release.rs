@@ -241,7 +241,7 @@ pub struct ReleaseStatus {
     /// Hashes of the current revision's approvals and skips, and the last milestones as JSON, which have all been announced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub announced: Vec<String>,
-    /// When it was last changed. After a restore, Targets tell a new edit from the backup by these times.
+    /// When it was last changed, and last accepted after a restore.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub changes: Option<ReleaseChanges>,
 }
@@ -255,7 +255,7 @@ pub struct ReleaseChanges {
     /// Of the version or the range that it asks for.
     #[serde(default)]
     pub version: LastChange,
-    /// Of the annotation that `accept-restore` sets. The creation of a Release counts as one.
+    /// Of the annotation that `accept-restore` sets. One that came with the Release does not count.
     #[serde(default)]
     pub acceptance: LastChange,
 }

@@ -295,13 +295,14 @@ pub struct RemovalRecord {
     /// Whether a person confirmed the removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
-    /// Whether the removal had begun before the Target was restored or created again.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub inherited: bool,
     /// Whether the workload stayed as a plain Helm release.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
-    /// When the Target was restored to a state from before the removal.
+    /// Present if the Target has found this record, and has not made it. The value is as in an entry.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    pub found: Option<String>,
+    /// Counts as `found`. It is only read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub ahead_since: Option<Time>,
@@ -393,19 +394,22 @@ pub struct BootstrapRelease {
     /// Identifies its values and settings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settings_hash: Option<String>,
-    /// When the Target was restored to a state from before this entry, or took it over. A Release from before that time does not
-    /// replace it.
+    /// Present if the Target has found this entry, and has not made it. It stays until its Release equals it, or until a person
+    /// decides. The value identifies the last `accept-restore` of the Release at that time, which does not count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    pub found: Option<String>,
+    /// Counts as `found`. It is only read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub ahead_since: Option<Time>,
-    /// Whether the workload still has the content that a Target found in the chart of another management cluster.
+    /// Whether the workload still has the content that it had when the Target found it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub taken_over: bool,
     /// The versions that were withdrawn from this workload. A Release that continues it does not choose them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn_versions: Vec<crate::WithdrawnVersion>,
-    /// Whether the entry only leaves after a confirmation, because a restore may have unbound or displaced it. With `removal`:
-    /// whether that had begun before the Target was restored or created again.
+    /// Counts as `found`. It is only read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inherited: bool,
     /// The keys in `namespaceLabels` that only other Releases set.

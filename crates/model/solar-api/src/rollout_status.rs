@@ -36,9 +36,6 @@ pub struct RolloutStatus {
     /// running workload.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
-    /// The revision that became stable without stages, because the Targets had run it since before a rebuild.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub inherited: Option<String>,
     /// Present if the revision only rolls out edits of Targets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target_edits: Option<TargetEdits>,

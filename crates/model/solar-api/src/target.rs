@@ -128,13 +128,6 @@ pub struct TargetStatus {
     /// The unbound Releases whose workloads are still in its charts, or in its last report, as `NAMESPACE/NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub leaving: Vec<String>,
-    /// The restores that the Target has noticed. Until they are over, removals wait for a confirmation.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub restores: Vec<NoticedRestore>,
-    /// Set while the chart of an earlier management cluster lacks a Release that was bound up to this time. The Target holds it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "schema::optional_time")]
-    pub takeover_time: Option<Time>,
     /// The unique names of the Releases that had Deployments, StatefulSets or DaemonSets before their last change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with_workloads: Vec<String>,
@@ -150,22 +143,6 @@ pub struct TargetStatus {
     /// Whether the cluster has reported, also to an earlier management cluster. The Target is then silent without a report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_reported: bool,
-}
-
-/// A restore in the namespace of a Target, or of one of its Releases.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
-pub struct NoticedRestore {
-    /// The namespace of the restored objects.
-    pub namespace: String,
-    /// Their label `velero.io/restore-name`, followed by `velero.io/backup-name` if they have that.
-    pub name: String,
-    /// When the Target noticed the restore, or when it was over.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "schema::optional_time")]
-    pub time: Option<Time>,
-    /// Whether it is over. That takes a day, and longer while a removal waits.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub over: bool,
 }
 
 /// A Release that a Target holds.

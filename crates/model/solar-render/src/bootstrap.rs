@@ -23,12 +23,13 @@ const TEMPLATES: [(&str, &str); 6] = [
 ];
 
 /// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
-const SETTINGS: [&str; 20] = [
+const SETTINGS: [&str; 21] = [
     "aheadSince",
     "borrowedLabels",
     "chart",
     "dependsOn",
     "formerDependents",
+    "found",
     "hasSelector",
     "inherited",
     "keep",

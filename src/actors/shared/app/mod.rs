@@ -28,6 +28,7 @@ pub use self::ports::Ports;
 use super::observed::Observed;
 use crate::actors::render_pool::Jobs;
 use crate::actors::watch::barrier::Barriers;
+use crate::actors::watch::relisting::Relisting;
 use crate::adapters::clock::Clock;
 use crate::adapters::cpu::Cpu;
 use crate::adapters::kubernetes::{Api, EventSink, Payloads, SecretReads, SharedCache};
@@ -75,6 +76,8 @@ pub struct App {
     pub cache: SharedCache,
     /// Proves that the cache is current.
     pub(in crate::actors) barriers: Barriers,
+    /// The lists after a possible restore.
+    pub(in crate::actors) relisting: Relisting,
     /// Fetches whole objects on demand.
     pub payloads: Payloads,
     /// Writes Kubernetes events.
@@ -233,6 +236,7 @@ impl App {
             jobs: std::sync::Mutex::default(),
             observed: Observed::default(),
             barriers: Barriers::default(),
+            relisting: Relisting::default(),
             leadership,
             shut_out: watch::Sender::new(None),
             has_porch: AtomicBool::new(false),

@@ -34,7 +34,6 @@ struct Common {
     grants: Vec<Arc<CachedGrant>>,
     /// The namespaces that have Targets.
     namespaces: BTreeSet<Arc<str>>,
-    has_restores: bool,
 }
 
 #[derive(PartialEq)]
@@ -55,7 +54,6 @@ impl Common {
             registries: cache.registries.iter().cloned().collect(),
             grants: cache.grants.iter().cloned().collect(),
             namespaces: cache.targets.names().map(|it| it.namespace.clone()).collect(),
-            has_restores: cache.has_restores(),
         }
     }
 }

@@ -5,6 +5,8 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use solar_core::targets::Renewal;
+
 /// Whether the registry has a bootstrap chart from the Target's present writer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Chart {
@@ -16,6 +18,8 @@ pub enum Chart {
     Stopped,
     /// Another management cluster is in charge.
     Replaced,
+    /// The Target has found a later chart than it knows.
+    Outdated,
     /// No cluster has ever had a chart of this Target.
     Unneeded,
 }
@@ -62,6 +66,17 @@ pub struct Facts<'a> {
     pub known: BTreeSet<i64>,
     /// The versions in the registry that have none.
     pub orphans: BTreeSet<i64>,
+    /// Whether a Target of its namespace was [outdated](Self::is_outdated) when this run began.
+    pub is_restored: bool,
+}
+
+impl Facts<'_> {
+    /// Returns whether the registry has a later chart than the Target knows. An idle Target may not have looked yet.
+    pub fn is_outdated(&self) -> bool {
+        let is_later =
+            self.assigned > 0 && self.orphans.last() > Some(&self.assigned.max(self.renewed_after));
+        self.chart == Chart::Outdated || is_later && self.chart != Chart::Replaced
+    }
 }
 
 /// What this run has done for a Target. It takes no step twice, so a late watch cannot make it repeat one.
@@ -79,8 +94,8 @@ pub struct Done {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Renews the writer after this version, gives the agent with this key a login, or both. One write causes one chart.
-    Annotate { renew_after: Option<i64>, login_for: Option<String> },
+    /// Renews the writer, gives the agent with this key a login, or both. One write causes one chart.
+    Annotate { renewal: Option<Renewal>, login_for: Option<String> },
     /// Makes the next chart higher than this version.
     Raise(i64),
     /// Deletes the tags of these versions.
@@ -135,7 +150,7 @@ pub fn next(facts: &Facts<'_>, done: &Done, keep: usize) -> Next {
         (Chart::Pending, Report::Missing | Report::Old(_)) if is_suspended && done.writer.is_none() => {
             Next::Stay(Standing::Suspended)
         }
-        (Chart::Pending | Chart::Replaced, _) if !is_suspended || done.writer.is_some() => {
+        (Chart::Pending | Chart::Replaced | Chart::Outdated, _) if !is_suspended || done.writer.is_some() => {
             Next::Stay(Standing::AwaitsChart)
         }
         (_, Report::Doubtful) => Next::Stay(Standing::Doubtful),
@@ -156,7 +171,9 @@ fn annotation(facts: &Facts<'_>, done: &Done) -> Option<Step> {
     };
     let (later, is_replaced) = (lost.max(ahead), facts.chart == Chart::Replaced);
     // A snapshot has the same objects as its original. Only a new writer lets the original tell that it is replaced.
-    let renews = done.writer.is_none() && (is_replaced || later > Some(facts.renewed_after));
+    // A Target without a later chart compares, too: a pause or a suspension since the backup may be why it has none.
+    let follows_restore = is_replaced || facts.is_outdated() || facts.is_restored && facts.assigned > 0;
+    let renews = done.writer.is_none() && (follows_restore || later > Some(facts.renewed_after));
     let is_unheard = match facts.report {
         Report::Missing | Report::Old(_) => true,
         // This report is from before the takeover or the backup, so the agent may report elsewhere by now.
@@ -169,7 +186,7 @@ fn annotation(facts: &Facts<'_>, done: &Done) -> Option<Step> {
         .filter(|key| is_unheard && facts.route != Route::Suspended && done.key.as_deref() != Some(key));
     let highest = later.max(facts.orphans.last().copied()).unwrap_or_default().max(facts.assigned);
     (renews || login_for.is_some()).then(|| Step::Annotate {
-        renew_after: renews.then_some(highest),
+        renewal: renews.then_some(Renewal { after: highest, follows_restore }),
         login_for: login_for.map(str::to_owned),
     })
 }

@@ -12,6 +12,7 @@ fn decided(words: &str) -> String {
         ("pending", Chart::Pending),
         ("stopped", Chart::Stopped),
         ("replaced", Chart::Replaced),
+        ("outdated", Chart::Outdated),
         ("unneeded", Chart::Unneeded),
     ];
     let routes = [("mirror", Route::Carried), ("suspended", Route::Suspended)];
@@ -29,6 +30,7 @@ fn decided(words: &str) -> String {
         renewed_after: number("renewed").unwrap_or_default(),
         known: list("known").unwrap_or(vec![own]).into_iter().collect(),
         orphans: list("orphans").unwrap_or_default().into_iter().collect(),
+        is_restored: has("restored"),
     };
     let done = Done {
         writer: has("+writer").then(String::new),
@@ -37,8 +39,11 @@ fn decided(words: &str) -> String {
         deleted: list("+deleted").unwrap_or_default(),
     };
     match next(&facts, &done, number("keep").map_or(3, |it| it.try_into().unwrap())) {
-        Next::Take(Step::Annotate { renew_after, login_for }) => {
-            let parts = [renew_after.map(|it| format!("renew {it}")), login_for.map(|_| "login".to_owned())];
+        Next::Take(Step::Annotate { renewal, login_for }) => {
+            let renew = |it: Renewal| {
+                format!("{} {}", if it.follows_restore { "restore" } else { "renew" }, it.after)
+            };
+            let parts = [renewal.map(renew), login_for.map(|_| "login".to_owned())];
             parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
         }
         Next::Take(step) => format!("{step:?}"),
@@ -91,17 +96,21 @@ fn an_agent_with_a_key_gets_one_login_if_it_does_not_report() {
 #[test]
 fn a_writer_is_renewed_once_after_a_restore_or_a_takeover() {
     check(&[
-        ("a snapshot, and the agent still reports", "key reports=9 orphans=8,9", "renew 9"),
+        ("a snapshot, and the agent still reports", "key reports=9 orphans=8,9", "restore 9"),
+        ("the Target has found that out", "key outdated reports=9", "restore 9"),
+        ("it has yet to see the new writer", "key outdated reports=9 renewed=9 +writer", "AwaitsChart"),
+        ("only other Targets have later charts", "key restored reports=7", "restore 7"),
+        ("it has no chart to compare", "restored own=0 known= unneeded", "Unused"),
         ("the registry cannot be listed", "key reports=9", "renew 9"),
         ("the controller has gone on already", "key own=10 reports=10 known=7,10 orphans=8,9", "renew 10"),
-        ("the report is from the snapshot", "key reports=7 orphans=8,9", "renew 9, login"),
+        ("the report is from the snapshot", "key reports=7 orphans=8,9", "restore 9, login"),
         ("a snapshot at another address", "key silent=7", "renew 7, login"),
         ("the cluster is still off", "key own=8 silent=7 renewed=7", "login"),
         ("it fell silent after a recovery", "key own=8 silent=8 renewed=7", "renew 8, login"),
         ("a snapshot with an older agent", "silent=7", "renew 7"),
         ("a snapshot with a suspension", "key silent=7 suspended", "renew 7"),
-        ("a second restore", "key own=10 reports=12 known=7,10 orphans=8,12 renewed=9", "renew 12"),
-        ("taking the fleet back", "key replaced reports=7 orphans=9 renewed=9", "renew 9, login"),
+        ("a second restore", "key own=10 reports=12 known=7,10 orphans=8,12 renewed=9", "restore 12"),
+        ("taking the fleet back", "key replaced reports=7 orphans=9 renewed=9", "restore 9, login"),
         ("the status is late", "key replaced reports=7 +writer +login", "AwaitsChart"),
         ("the chart is not pushed yet", "key pending reports=9 renewed=9 +writer", "AwaitsChart"),
         ("nor that of a suspended Target", "key pending silent=7 suspended +writer", "AwaitsChart"),

@@ -213,7 +213,7 @@ pub fn bootstrap_input(
             keep,
             time: _,
             confirmed: _,
-            inherited: _,
+            found: _,
             ahead_since: _,
         } = record;
         lines.text("removed", &json!([name, release, identity, after_version, keep]).to_string());

@@ -13,7 +13,7 @@ pub enum HoldReason {
     Faulty,
     /// Something else is wrong, so the delivery is [`State::Stopped`](super::State::Stopped). The word in the status is `Blocked`.
     Stopped,
-    /// A restore has made it older than its workload.
+    /// It differs from the workload that the Target has found.
     Restored,
     /// A check of its ReferenceGrant has failed.
     CheckFailed,

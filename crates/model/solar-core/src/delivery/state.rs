@@ -119,21 +119,21 @@ pub struct Baseline {
     pub withdrawn: Vec<WithdrawnVersion>,
     /// The stable revision, if it comes from a backup, and the Target has got a revision since that the Release does not know.
     pub outdated: Option<String>,
-    /// How the workload compares with a first revision.
+    /// How the workload compares with the open revision.
     pub finding: Finding,
     /// With a finding: the second at which the Target has had its binding for the removal delay.
     pub settled_at: i64,
 }
 
-/// How a Target's workload compares with the open revision of a Release that has no proven one.
+/// How a Target's workload compares with the open revision of a Release.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Finding {
     /// Only a batch may bring the revision, or the Target does not know yet what its cluster runs.
     #[default]
     Differs,
-    /// Another management cluster has delivered the workload. The Target holds the Release, or has yet to confirm the match in a chart.
+    /// The Target is outdated, holds the Release as `Restored`, or has yet to confirm the match in a chart.
     Undecided,
-    /// Another management cluster has delivered the same content.
+    /// The Target has found the same content running.
     Runs,
     /// The Target has got the revision from this management cluster.
     Given,

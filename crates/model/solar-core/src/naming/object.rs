@@ -106,18 +106,6 @@ impl fmt::Debug for ObjectName {
 /// A list that many cached objects share. It takes one word in each of them, where `Arc<[T]>` would take two.
 pub type SharedList<T> = Arc<Vec<T>>;
 
-/// Velero puts this label on each object that it restores.
-pub const RESTORE_LABEL: &str = "velero.io/restore-name";
-const BACKUP_LABEL: &str = "velero.io/backup-name";
-
-/// Returns the name of the restore whose label `object` has. That of the backup follows, because a script may give all restores
-/// the same name.
-fn restore_name(object: &ObjectMeta) -> Option<Box<str>> {
-    let labels = object.labels.as_ref()?;
-    let name = labels.get(RESTORE_LABEL)?;
-    Some(labels.get(BACKUP_LABEL).map_or_else(|| name.clone(), |backup| format!("{name}/{backup}")).into())
-}
-
 /// The metadata of a cached object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Meta {
@@ -131,8 +119,6 @@ pub struct Meta {
     pub generation: i64,
     /// Whether deletion was requested.
     pub terminating: bool,
-    /// The name of the restore, if the object has the label of one.
-    pub restored: Option<Box<str>>,
     /// The finalizers, in the order of the object.
     pub finalizers: SharedList<Box<str>>,
 }
@@ -163,7 +149,6 @@ impl Meta {
             resource_version: object.resource_version.as_deref().unwrap_or_default().into(),
             generation: object.generation.unwrap_or_default(),
             terminating: object.deletion_timestamp.is_some(),
-            restored: restore_name(object),
             finalizers: Arc::new(object.finalizers.iter().flatten().map(|f| f.as_str().into()).collect()),
         }
     }

@@ -10,7 +10,7 @@ use crate::store::actor::ActorKind;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add, finalizer_changed, has_changed, protect};
-use crate::targets::{TARGET, wake_for_restore};
+use crate::targets::TARGET;
 
 impl Triggers for CachedProfile {
     const STATUS_OWNER: Option<ActorKind> = Some(PROFILE);
@@ -20,7 +20,6 @@ impl Triggers for CachedProfile {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         protect(to, Protected::Release, old, new, |profile| Some(profile.release.clone()));
         let Some(profile) = new.or(old) else { return };
         if profile.is_generated() {

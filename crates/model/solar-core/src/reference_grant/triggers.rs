@@ -18,11 +18,10 @@ use crate::render_task::RENDER_TASK;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add};
-use crate::targets::{TARGET, wake_for_restore};
+use crate::targets::TARGET;
 
 impl Triggers for CachedGrant {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         if let (Some(old), Some(new)) = (old, new)
             && (&old.meta.uid, &old.from, &old.to, &old.limits)
                 == (&new.meta.uid, &new.from, &new.to, &new.limits)

@@ -1,4 +1,4 @@
-//! When a Release was last changed. A Target that runs more than a restored Release knows only lets a later change through.
+//! When a Release was last changed. That includes its acceptance, which ends the holds after a restore.
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -8,16 +8,6 @@ use super::CachedRelease;
 use crate::naming::hash::{PayloadHash, hash8};
 use crate::store::cache::Cache;
 
-/// What is known about a Release whose status records no changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Unrecorded {
-    /// No controller has seen it before, as after a rebuild from git.
-    New,
-    /// It comes from a backup or from an earlier controller, and was edited since.
-    Edited,
-    Unchanged,
-}
-
 /// The hashes of the parts. Each is `None` while it is unknown.
 struct Parts {
     content: String,
@@ -25,35 +15,23 @@ struct Parts {
     acceptance: Option<String>,
 }
 
-/// When a Release was created and its parts were last changed, in seconds since 1970.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Changes {
-    /// `None` if it comes from a backup, or was accepted since.
-    pub(crate) creation: Option<i64>,
-    pub(crate) content: Option<i64>,
-    pub(crate) version: Option<i64>,
-    pub(crate) acceptance: Option<i64>,
+/// Returns the acceptance that `release` has now, for the mark of an entry that a Target finds.
+pub(crate) fn acceptance(release: &CachedRelease) -> Option<String> {
+    let recorded = || release.status.get().changes.map(|it| it.acceptance.hash).filter(|it| !it.is_empty());
+    release.accepted_restore.as_deref().map(hash8).or_else(recorded)
 }
 
-impl Changes {
-    /// Returns whether a person has edited or accepted the Release at `time` or later.
-    pub(crate) fn is_decided_since(self, time: i64) -> bool {
-        self.content.max(self.acceptance) >= Some(time)
-    }
+/// Returns the acceptance that Targets act on. The status records it together with the [new start](has_new_acceptance) of the
+/// stages. An annotation that came with the Release was meant for an earlier hold.
+pub(crate) fn counted_acceptance(release: &CachedRelease) -> Option<String> {
+    let recorded = release.status.get().changes?.acceptance;
+    acceptance(release).filter(|it| *it == recorded.hash && recorded.time.is_some() && !recorded.initial)
 }
 
-impl From<ReleaseChanges> for Changes {
-    fn from(ReleaseChanges { content, version, acceptance }: ReleaseChanges) -> Self {
-        let time = |it: &LastChange, initial: bool| {
-            it.time.as_ref().filter(|_| it.initial == initial).map(|time| time.0.as_second())
-        };
-        Self {
-            creation: time(&acceptance, true),
-            content: time(&content, false),
-            version: time(&version, false),
-            acceptance: time(&acceptance, false),
-        }
-    }
+/// Returns whether a person has accepted `release` since its status was written.
+pub(super) fn has_new_acceptance(release: &CachedRelease) -> bool {
+    let is_new = |value| release.status.get().changes.is_some_and(|it| it.acceptance.hash != hash8(value));
+    release.accepted_restore.as_deref().is_some_and(is_new)
 }
 
 /// Returns `status.changes`, including the changes that the status still lacks.
@@ -83,33 +61,25 @@ pub(crate) fn of(cache: &Cache, release: &CachedRelease, now: Timestamp) -> Rele
         },
         acceptance: release.accepted_restore.as_deref().map(hash8),
     };
-    let is_restored =
-        release.meta.restored.is_some() || release.rollout.as_ref().is_some_and(|it| it.is_restored);
     // The API server fills in -1.
-    let unrecorded = match status.observed_generation.filter(|seen| *seen > 0) {
-        None if !is_restored => Unrecorded::New,
-        seen if release.meta.generation > seen.unwrap_or(1) => Unrecorded::Edited,
-        _ => Unrecorded::Unchanged,
-    };
-    next(status.changes.ok_or(unrecorded), parts, now)
+    let is_new = status.observed_generation.is_none_or(|seen| seen <= 0);
+    next(status.changes, is_new, parts, now)
 }
 
-fn next(stored: Result<ReleaseChanges, Unrecorded>, parts: Parts, now: Timestamp) -> ReleaseChanges {
+/// `is_new`: no controller has seen the Release before.
+fn next(stored: Option<ReleaseChanges>, is_new: bool, parts: Parts, now: Timestamp) -> ReleaseChanges {
     let now = Some(Time(Timestamp::from_second(now.as_second()).unwrap_or(now)));
-    let stored = match stored {
-        Ok(stored) => stored,
-        Err(unrecorded) => {
-            let first = |hash: Option<String>, is_change: bool| LastChange {
-                hash: hash.unwrap_or_default(),
-                initial: is_change && unrecorded == Unrecorded::New,
-                time: now.clone().filter(|_| is_change),
-            };
-            return ReleaseChanges {
-                content: first(Some(parts.content), unrecorded != Unrecorded::Unchanged),
-                version: first(parts.version, false),
-                acceptance: first(parts.acceptance, unrecorded == Unrecorded::New),
-            };
-        }
+    let Some(stored) = stored else {
+        let first = |hash: Option<String>, initial: bool| LastChange {
+            hash: hash.unwrap_or_default(),
+            initial,
+            time: now.clone().filter(|_| initial),
+        };
+        return ReleaseChanges {
+            content: first(Some(parts.content), is_new),
+            version: first(parts.version, false),
+            acceptance: first(parts.acceptance, is_new),
+        };
     };
     let follow = |last: LastChange, hash: Option<String>| match hash {
         Some(hash) if hash != last.hash => LastChange { hash, initial: false, time: now.clone() },
@@ -139,28 +109,26 @@ mod tests {
 
     #[test]
     fn only_what_a_controller_has_seen_change_gets_a_time() {
-        use Unrecorded::{Edited, New, Unchanged};
-        for (unrecorded, states, expected) in [
-            (New, "aa-", [Some(0), None, None, None]),
+        for (is_new, states, expected) in [
             // A manifest may still have the annotation of an earlier acceptance.
-            (New, "aaa aaa", [Some(0), None, None, None]),
-            (New, "aa- ba-", [Some(0), Some(1), None, None]),
-            (New, "aa- aaa", [None, None, None, Some(1)]),
-            (Edited, "aa-", [None, Some(0), None, None]),
-            (Unchanged, "aaa aaa", [None, None, None, None]),
-            (Unchanged, "a-- aa-", [None, None, None, None]),
-            (Unchanged, "aa- ba- ba-", [None, Some(1), None, None]),
-            (Unchanged, "aa- b-- bb-", [None, Some(1), Some(2), None]),
-            (Unchanged, "aa- a-- aa-", [None, None, None, None]),
-            (Unchanged, "aa- aaa aa-", [None, None, None, Some(1)]),
-            (Unchanged, "aaa aa- aaa", [None, None, None, None]),
+            (true, "aaa aaa", [None, None, None]),
+            (true, "aa- ba-", [Some(1), None, None]),
+            (true, "aa- aaa", [None, None, Some(1)]),
+            (false, "aaa aaa", [None, None, None]),
+            (false, "a-- aa-", [None, None, None]),
+            (false, "aa- ba- ba-", [Some(1), None, None]),
+            (false, "aa- b-- bb-", [Some(1), Some(2), None]),
+            (false, "aa- a-- aa-", [None, None, None]),
+            (false, "aa- aaa aa-", [None, None, Some(1)]),
+            (false, "aaa aa- aaa", [None, None, None]),
         ] {
-            let mut stored = Err(unrecorded);
+            let mut stored = None;
             for (letters, second) in states.split(' ').zip(0..) {
-                stored = Ok(next(stored, parts(letters), Timestamp::from_second(second).unwrap()));
+                stored = Some(next(stored, is_new, parts(letters), Timestamp::from_second(second).unwrap()));
             }
-            let Changes { creation, content, version, acceptance } = stored.unwrap().into();
-            assert_eq!([creation, content, version, acceptance], expected, "{unrecorded:?} {states}");
+            let ReleaseChanges { content, version, acceptance } = stored.unwrap();
+            let second = |it: LastChange| it.time.filter(|_| !it.initial).map(|time| time.0.as_second());
+            assert_eq!([content, version, acceptance].map(second), expected, "{is_new} {states}");
         }
     }
 }

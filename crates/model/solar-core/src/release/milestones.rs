@@ -159,11 +159,8 @@ fn inherited<'a>(
         let times = status.changes.clone().map(|it| [it.content.time, it.version.time]);
         (times.unwrap_or_default(), status.chart.as_ref().map(|it| it.version.clone()))
     };
-    let is_old = if condition::is_true(&old.conditions, component_version_resolved::TYPE) {
-        last_change(old) == last_change(new)
-    } else {
-        release.meta.restored.is_some()
-    };
+    let is_old = condition::is_true(&old.conditions, component_version_resolved::TYPE)
+        && last_change(old) == last_change(new);
     is_old.then_some(Standing::Stable)
 }
 

@@ -111,8 +111,7 @@ pub fn plan(
     memory: &mut Memory,
 ) -> Next {
     // Deliveries say whether a first revision replaces a running workload.
-    if stored.rollout_state().is_some_and(|state| state.unproven || rollout::is_inherited(state))
-        && situation.targets != TargetActors::Absent
+    if stored.rollout_state().is_some_and(|state| state.unproven) && situation.targets != TargetActors::Absent
     {
         memory.roster.update(cache, stored);
     }

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{RolloutPhase, RolloutStatus};
 
-use super::{CachedRelease, versions};
+use super::{CachedRelease, changes, versions};
 use crate::rollout::{self, CachedRollout, Roster, blame};
 use crate::store::cache::Cache;
 
@@ -43,9 +43,13 @@ pub fn as_requested(
     if state.phase == RolloutPhase::Staged && roster.has_outdated(&state.stable) {
         (state.stable, state.unproven) = (String::new(), false);
     }
-    if let Some(stages) = rollout.stages.as_ref().ok().filter(|_| roster.is_successor()) {
-        state.unproven &= !is_established(cache, release, &state, now);
-        rollout::stage_succession(&mut state, stages, now);
+    state.unproven &= !(roster.is_successor() && is_established(cache, release, &state, now));
+    let is_succession = roster.is_successor() && state.unproven && state.phase != RolloutPhase::Staged;
+    // Either would change running workloads without any stage.
+    if let Ok(stages) = &rollout.stages
+        && (is_succession || changes::has_new_acceptance(release))
+    {
+        rollout::stage_again(&mut state, stages, now);
     }
     blame::assign(cache, release, &mut state, roster);
     let rollout = CachedRollout { state: Some(state), ..rollout.clone() };

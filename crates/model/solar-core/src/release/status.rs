@@ -117,7 +117,11 @@ pub fn status(
     status.summary = summary::of(&status.conditions, workloads, release.is_paused(), hold.flatten());
     status.effective_unique_name =
         effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
-    status.changes = Some(changes::of(cache, release, now));
+    // Targets must not see an acceptance before the stages that it starts.
+    let awaits_stages = release.rollout.is_some() && rollout.is_none() && !release.meta.terminating;
+    if !(awaits_stages && changes::has_new_acceptance(release)) {
+        status.changes = Some(changes::of(cache, release, now));
+    }
     if let Some(roster) = roster {
         status.delivery = roster.results(cache, release, status.rollout.as_ref());
     }

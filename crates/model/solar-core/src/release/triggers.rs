@@ -18,7 +18,7 @@ use crate::store::table::IndexKey;
 use crate::store::triggers::{
     Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect,
 };
-use crate::targets::{TARGET, wake_for_restore};
+use crate::targets::TARGET;
 
 impl Triggers for CachedRelease {
     const STATUS_OWNER: Option<ActorKind> = Some(RELEASE);
@@ -28,7 +28,6 @@ impl Triggers for CachedRelease {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let Some(name) = old.or(new).map(|release| release.meta.name.clone()) else { return };
         let metas = (old.map(|r| &r.meta), new.map(|r| &r.meta));
         protect(to, Protected::ComponentVersion, old, new, |release| {
@@ -77,8 +76,12 @@ impl Triggers for CachedRelease {
         }
         if old.map(|it| &it.accepted_restore) != new.map(|it| &it.accepted_restore) {
             add(to, RELEASE, &name);
-            let holders = cache.targets.by(&IndexKey::holds(HoldReason::Restored, &name));
-            holders.for_each(|it| add(to, TARGET, &it.meta.name));
+        }
+        let acceptance = |it: Option<&Self>| {
+            it.filter(|it| it.accepted_restore.is_some()).and_then(super::changes::counted_acceptance)
+        };
+        if acceptance(old) != acceptance(new) {
+            targets_of_release(cache, &name, to);
         }
         let is_same = old.zip(new).is_some_and(|(old, new)| {
             old.labels == new.labels

@@ -10,7 +10,7 @@ use crate::store::actor::ActorKind;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add, has_changed, protect};
-use crate::targets::{TARGET, wake_for_restore};
+use crate::targets::TARGET;
 
 /// A Release for so few Targets is no part of a large delivery. The first Targets of one pass for that, too.
 const FEW_TARGETS: usize = 3;
@@ -27,7 +27,6 @@ impl Triggers for CachedReleaseBinding {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let metas = (old.map(|b| &b.meta), new.map(|b| &b.meta));
         let has_changed = has_changed(metas.0, metas.1);
         // The Target sends a lost verdict again. Another client may have removed it, or a write may have arrived late that

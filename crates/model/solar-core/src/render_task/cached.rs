@@ -232,7 +232,6 @@ impl CachedObject for CachedRenderTask {
                 IndexKey::withdrawn(&entry.release().namespace, &entry.name, &it.chart, &it.version)
             };
             keys.extend(entry.withdrawn_versions().into_iter().map(key));
-            keys.extend(entry.is_taken_over().then(|| IndexKey::TakenOver(entry.release())));
         }
         if self.pushes_by_secret().is_some() {
             keys.push(IndexKey::host(&self.meta.name.namespace, &self.coordinates.base_url));

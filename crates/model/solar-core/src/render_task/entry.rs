@@ -15,6 +15,9 @@ use crate::store::interner::Interner;
 /// For how many seconds an uninstallation counts against `maxUninstalls`.
 const COUNTS_FOR: i64 = 3_600;
 
+/// The value of `found` for a Release that had no acceptance.
+pub(crate) const NEVER_ACCEPTED: &str = "none";
+
 /// How far the charts have come with removing a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
@@ -69,6 +72,8 @@ pub struct InstalledRelease {
     pub is_dropped: bool,
     /// Whether Releases that depended on it were unbound.
     pub had_dependents: bool,
+    is_found: bool,
+    is_taken_over: bool,
     /// Whether its values follow the Target's userdata.
     reads_userdata: bool,
     taken: Option<Arc<Taken>>,
@@ -104,6 +109,8 @@ impl InstalledRelease {
             is_unbound: release.removal.is_some(),
             is_dropped: false,
             had_dependents: !release.former_dependents.is_empty(),
+            is_found: release.found.is_some() || release.ahead_since.is_some() || release.inherited,
+            is_taken_over: release.taken_over,
             reads_userdata: release.held_values.is_none()
                 && release.target_values.as_ref().is_some_and(values::reads_userdata),
             taken: None,
@@ -157,23 +164,31 @@ impl InstalledRelease {
         self.entry.contains("\"readings\"")
     }
 
-    /// Returns when its Target took it over, or was restored to a state from before it, in seconds since 1970.
-    pub fn ahead_since(&self) -> Option<i64> {
-        // Most entries need not be parsed.
-        let entry = self.entry.contains("\"aheadSince\"").then(|| self.entry())?;
-        entry.ahead_since.map(|time| time.0.as_second())
+    /// Returns whether its Target has found it, and its Release has not been equal to it since.
+    pub(crate) fn is_found(&self) -> bool {
+        self.is_found
     }
 
-    /// Returns whether it still has the content that a Target found in the chart of another management cluster.
+    /// Returns the acceptance that its Release had when it [was found](Self::is_found).
+    pub(crate) fn found(&self) -> Option<String> {
+        self.is_found.then(|| self.entry().found.unwrap_or_else(|| NEVER_ACCEPTED.to_owned()))
+    }
+
+    /// Returns whether it still has the content that it had when its Target found it.
     pub(crate) fn is_taken_over(&self) -> bool {
-        // Most entries need not be parsed.
-        self.entry.contains("\"takenOver\"") && self.entry().taken_over
+        self.is_taken_over
     }
 
-    /// Notes that its Target has taken it over at this time, or else was restored to a state from before it.
-    pub(crate) fn set_ahead_since(&mut self, time: Timestamp, taken_over: bool) {
-        let stored = serde_json::from_str(&self.entry).unwrap_or_default();
-        let entry = api::BootstrapRelease { ahead_since: Some(Time(time)), taken_over, ..stored };
+    /// Notes that its Target has found it while its Release had this `acceptance`. `is_news`: no task of the Target has its chart.
+    pub(crate) fn mark_found(&mut self, acceptance: String, is_news: bool) {
+        (self.is_found, self.is_taken_over) = (true, self.is_taken_over || is_news);
+        let entry = api::BootstrapRelease {
+            found: Some(acceptance),
+            taken_over: self.is_taken_over,
+            ahead_since: None,
+            inherited: false,
+            ..serde_json::from_str(&self.entry).unwrap_or_default()
+        };
         self.entry = serde_json::to_string(&entry).unwrap_or_default().into();
     }
 
@@ -265,12 +280,10 @@ pub struct RemovedRelease {
     /// When it was removed, in seconds since 1970.
     pub time: Option<i64>,
     confirmed: bool,
-    /// Whether the removal had begun before the Target was restored or created again.
-    pub inherited: bool,
     /// Whether the workload stayed as a plain Helm release.
     pub keep: bool,
-    /// When the Target was restored to a state from before the removal, in seconds since 1970.
-    pub(crate) ahead_since: Option<i64>,
+    /// The acceptance that its Release had when the Target found this record.
+    pub(crate) found: Option<Arc<str>>,
 }
 
 impl RemovedRelease {
@@ -310,6 +323,7 @@ impl RemovedRelease {
 
     pub(super) fn share(&mut self, with: &mut Interner) {
         with.text(&mut self.names);
+        self.found.iter_mut().for_each(|found| with.text(found));
     }
 }
 
@@ -322,7 +336,7 @@ impl From<&api::RemovalRecord> for RemovedRelease {
             after_version,
             time,
             confirmed,
-            inherited,
+            found,
             keep,
             ahead_since,
         } = record;
@@ -331,9 +345,8 @@ impl From<&api::RemovalRecord> for RemovedRelease {
             after_version: *after_version,
             time: time.as_ref().map(|time| time.0.as_second()),
             confirmed: *confirmed,
-            inherited: *inherited,
             keep: *keep,
-            ahead_since: ahead_since.as_ref().map(|time| time.0.as_second()),
+            found: found.as_deref().or(ahead_since.as_ref().map(|_| NEVER_ACCEPTED)).map(Into::into),
         }
     }
 }
@@ -347,9 +360,9 @@ impl From<&RemovedRelease> for api::RemovalRecord {
             identity: record.identity().to_owned(),
             after_version: record.after_version,
             time: record.time.and_then(time),
-            ahead_since: record.ahead_since.and_then(time),
+            found: record.found.as_deref().map(Into::into),
+            ahead_since: None,
             confirmed: record.confirmed,
-            inherited: record.inherited,
             keep: record.keep,
         }
     }

@@ -327,7 +327,6 @@ impl Run<'_> {
         }
         self.await_decisions()?;
         if self.runs_already() {
-            self.state.inherited = Some(self.state.revision.clone());
             return Ok(());
         }
         self.review_trials();

@@ -156,7 +156,6 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         revision: old.revision,
         stable: old.stable,
         unproven: old.unproven,
-        inherited: old.inherited,
         target_edits: old.target_edits,
         previous: old.previous,
         earlier: old.earlier,
@@ -238,21 +237,12 @@ fn note_passed_stages(state: &mut RolloutStatus) {
     }
 }
 
-/// Sends a first revision through the stages after all, because it would replace a running workload.
-pub fn stage_succession(state: &mut RolloutStatus, stages: &Stages, now: Timestamp) {
-    let is_open = state.phase == RolloutPhase::Staged;
-    if is_inherited(state) || state.unproven && !is_open {
-        (state.stable, state.unproven, state.inherited) = (String::new(), false, None);
-        if !is_open {
-            state.stages_hash = Some(stages.hash.clone());
-            restart(state, now);
-        }
+/// Sends the revision through all stages, even if it is the stable one, because it would replace a workload that it has not followed.
+pub fn stage_again(state: &mut RolloutStatus, stages: &Stages, now: Timestamp) {
+    if state.phase != RolloutPhase::Staged {
+        (state.stable, state.unproven, state.stages_hash) = (String::new(), false, Some(stages.hash.clone()));
     }
-}
-
-/// Returns whether the stable revision has only become stable because the Targets had run it since before a rebuild.
-pub(crate) fn is_inherited(state: &RolloutStatus) -> bool {
-    state.inherited.as_ref() == Some(&state.stable)
+    restart(state, now);
 }
 
 /// Returns what the `unchanged` stages ran before their last change, for a revision that is about to become stable. Many edits for

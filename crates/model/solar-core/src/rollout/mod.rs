@@ -5,7 +5,7 @@
 //! | `revision` | the cached ReleaseRevisions, their names, and which ones to delete |
 //! | `stages`, `window` | `spec.rollout`, checked and parsed |
 //! | `first` | the first stable revision, from the charts that already run |
-//! | `takeover` | the first revision after a rebuild of the management cluster |
+//! | `takeover` | the open revision after a restore or a rebuild |
 //! | `begin` | what an edit or a request does to the status: new, withdrawn and stable revisions |
 //! | `blame` | the versions that are withdrawn with their revisions |
 //! | `excess`, `undone` | the messages about too many failures, and about a revision that was undone |
@@ -67,8 +67,7 @@ pub mod variants;
 mod window;
 
 pub use advance::{Decision, Handout, advance};
-pub(crate) use begin::is_inherited;
-pub use begin::{Action, Request, begin, stage_succession, was_stable, withdrawal};
+pub use begin::{Action, Request, begin, stage_again, was_stable, withdrawal};
 pub use change::are_alike;
 pub(crate) use checks::open_checks;
 pub use edits::EditedTargets;

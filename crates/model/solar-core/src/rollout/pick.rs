@@ -15,6 +15,7 @@ use super::stored::{has_rollout, last_request, stored_state};
 use super::window::Window;
 use crate::charts::layout;
 use crate::delivery::Contact;
+use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::ObjectName;
 use crate::release::{CachedRelease, RELEASE};
 use crate::render_task::InstalledRelease;
@@ -191,7 +192,7 @@ impl CachedRollout {
             .then_some(time)
     }
 
-    /// Returns all that a [`Finding`](crate::delivery::Finding) depends on, or `None` if a revision is proven.
+    /// Returns all that the [`Finding`](crate::delivery::Finding) of a Target without the workload depends on, or `None` if a revision is proven.
     fn first_orders(&self) -> Option<(&str, &str, bool)> {
         let state = self.state.as_ref().filter(|it| it.stable.is_empty() || it.unproven)?;
         Some((&state.revision, &state.stable, withdrawal(state, &state.revision).is_some()))
@@ -267,8 +268,10 @@ pub(crate) fn wake_passed(
     for target in bindings.filter_map(|binding| cache.targets.get(&binding.target)) {
         let entry = installed(cache, name, &target.meta.name);
         let has = entry.and_then(|it| it.revision.as_deref());
-        // After a rebuild, a Target compares a first revision with its workload, whatever it picks.
-        let compares = is_first && entry.is_none_or(InstalledRelease::is_taken_over);
+        // A Target compares the revision with a workload that it has found, whatever it picks.
+        let compares = is_first && entry.is_none()
+            || entry.is_some_and(|it| it.is_found() || it.is_taken_over())
+            || target.hold_of(name) == Some(HoldReason::Restored);
         let picked = new.pick_id(handed, target, has);
         let is_same = old.filter(|old| old.state.is_some()).is_some_and(|old| {
             let is_asked =

@@ -1,4 +1,4 @@
-//! The first revision after a rebuild of the management cluster. It goes nowhere while a Target holds it, and needs no stages if the
+//! The open revision after a restore or a rebuild. It goes nowhere while a Target is outdated or holds it, and needs no stages if the
 //! fleet runs it already.
 
 use std::collections::BTreeSet;
@@ -15,11 +15,11 @@ use crate::rollout_check::Open;
 /// What the Targets of a Release have found.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
-    /// The Targets that hold the revision, or have yet to confirm that they run it.
+    /// The Targets that are outdated, hold the revision, or have yet to confirm that they run it.
     undecided: BTreeSet<ObjectName>,
-    /// The Targets that the revision may still change or break.
+    /// The Targets that a first revision may still change or break.
     unproven: BTreeSet<ObjectName>,
-    /// The Targets that ran it before the rebuild, and report it as healthy.
+    /// The Targets that have found the revision running, and report it as healthy.
     witnesses: BTreeSet<ObjectName>,
     /// The second from which no further Target is expected.
     settled_at: i64,
@@ -32,13 +32,18 @@ impl Findings {
         }
     }
 
-    /// Adds a Target with its last `delivery`. `first` is the open revision, if the Release has no stable one.
-    pub(super) fn insert(&mut self, target: &ObjectName, delivery: Option<&Delivery>, first: Option<&str>) {
+    /// Adds a Target with its last `delivery`. `open` is the open revision, and `is_first` whether the Release has no stable one.
+    pub(super) fn insert(
+        &mut self,
+        target: &ObjectName,
+        delivery: Option<&Delivery>,
+        open: Option<&str>,
+        is_first: bool,
+    ) {
         let baseline = delivery.map(|it| (it.baseline.finding, it.baseline.settled_at));
         let (finding, settled_at) = baseline.unwrap_or_default();
-        let state =
-            delivery.filter(|it| first.is_some() && it.content.as_deref() == first).map(|it| &it.state);
-        self.note(target, finding, state, first.is_some());
+        let state = delivery.filter(|it| open.is_some() && it.content.as_deref() == open).map(|it| &it.state);
+        self.note(target, finding, state, is_first);
         self.settled_at = self.settled_at.max(settled_at);
     }
 
@@ -46,8 +51,8 @@ impl Findings {
     fn note(&mut self, target: &ObjectName, finding: Finding, state: Option<&State>, is_first: bool) {
         let names = match (finding, state) {
             (Finding::Undecided, _) => &mut self.undecided,
-            _ if !is_first => return,
             (Finding::Runs, Some(State::Installed)) => &mut self.witnesses,
+            _ if !is_first => return,
             (Finding::Runs, Some(_)) | (Finding::Given, Some(State::Installed)) | (Finding::Joins, None) => {
                 return;
             }
@@ -75,16 +80,17 @@ impl<'a> Run<'a> {
             Some(open) => self.waits(RolloutReason::AwaitingCheck, &open.to_string()),
             None => self.waits(
                 RolloutReason::Progressing,
-                &format!("follows another management cluster, and waits until it matches or is accepted on {undecided}"),
+                &format!("waits after a restore or a rebuild, until it matches or is accepted on {undecided}: `solar-controller recover` names the next step"),
             ),
         }
     }
 
-    /// Returns whether the fleet has run the revision since before the rebuild, so that its stages would protect nothing.
+    /// Returns whether the fleet has run the revision since before the restore or the rebuild, so that its stages would protect nothing.
     pub(super) fn runs_already(&mut self) -> bool {
         let Findings { undecided, unproven, witnesses, settled_at } = &self.roster.findings;
         let settled_at = Timestamp::from_second(*settled_at).unwrap_or(Timestamp::MAX);
-        self.state.stable.is_empty()
+        let targets: usize = self.members.iter().map(|it| it.all.len()).sum();
+        (self.state.stable.is_empty() || witnesses.len() == targets)
             && undecided.is_empty()
             && unproven.is_empty()
             && !witnesses.is_empty()
@@ -135,7 +141,6 @@ mod tests {
         );
         match decision.state.unwrap() {
             state if state.phase == RolloutPhase::Complete && state.stable == "r1" && !state.unproven => {
-                assert!(crate::rollout::is_inherited(&state));
                 "stable"
             }
             _ if decision.wake_after == Some(std::time::Duration::from_secs(1)) => "soon",

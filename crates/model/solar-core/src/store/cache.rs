@@ -17,7 +17,7 @@ use crate::store::journal::{Bookmark, Journal};
 use crate::store::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
 use crate::store::unreadable::UnreadableObjects;
 use crate::target_report::{CachedReport, InstallationCounts};
-use crate::targets::{CachedTarget, Predecessors, ReadinessCounts, RestoredObjects};
+use crate::targets::{CachedTarget, Predecessors, ReadinessCounts};
 
 /// Registers the kinds: declares [`Cache`] with a table for each, and implements [`HasTable`]. The function after `then` is
 /// called after each change of an object, to update data that is derived from several tables.
@@ -41,7 +41,6 @@ macro_rules! tables {
             installations: InstallationCounts,
             readiness: ReadinessCounts,
             predecessors: Predecessors,
-            restored: RestoredObjects,
             interner: Interner,
         }
 
@@ -133,7 +132,6 @@ impl Cache {
 
     fn insert_shared<R: HasTable>(&mut self, cached: Arc<R>) -> Option<Arc<R>> {
         let old = R::table_mut(self).insert(cached.clone());
-        self.restored.changed(R::KIND, old.as_deref().map(HasMeta::meta), Some(cached.meta()));
         R::changed(self, old.as_deref(), Some(&cached));
         old
     }
@@ -142,7 +140,6 @@ impl Cache {
     pub fn remove<R: HasTable>(&mut self, name: &ObjectName) -> Option<Arc<R>> {
         let old = R::table_mut(self).remove(name)?;
         self.interner.changed();
-        self.restored.changed(R::KIND, Some(old.meta()), None);
         R::changed(self, Some(&old), None);
         Some(old)
     }
@@ -167,9 +164,9 @@ impl Cache {
         &self.predecessors
     }
 
-    /// Returns the objects that have the label of a restore.
-    pub(crate) fn restored(&self) -> &RestoredObjects {
-        &self.restored
+    /// Forgets the deleted Targets and tasks. A restore makes objects vanish that nobody has deleted.
+    pub fn forget_predecessors(&mut self) {
+        self.predecessors = Predecessors::default();
     }
 
     /// Returns whether any Release may count its Targets: it does so if one of them reports, or if it has stages.
@@ -180,11 +177,6 @@ impl Cache {
     /// Returns whether any cluster reports, or used to.
     pub(crate) fn expects_reports(&self) -> bool {
         !self.reports.is_empty() || self.targets.count(&IndexKey::HadReported) > 0
-    }
-
-    /// Returns whether any object has the label of a restore.
-    pub fn has_restores(&self) -> bool {
-        !self.restored.is_empty()
     }
 
     /// Returns the number of values that cached objects share. Unused values are removed with some delay.

@@ -304,9 +304,8 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, edited, leaving, observed_inputs, restores, takeover_time, with_workloads, with_objects, writer, agent_key, had_reported }
+    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, edited, leaving, observed_inputs, with_workloads, with_objects, writer, agent_key, had_reported }
     api::HeldRelease { release, reason, message, identity, until, running, wanted }
-    api::NoticedRestore { namespace, name, time, over }
     api::ReleaseStatus {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
         announced, changes, suspended, summary, delivery
@@ -324,7 +323,7 @@ pack_fields! {
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
-        withdrawn, withdrawn_versions, passed, replaced, last_request, revisions, without_health, unproven, inherited, next, soak_pause_time,
+        withdrawn, withdrawn_versions, passed, replaced, last_request, revisions, without_health, unproven, next, soak_pause_time,
         soak_repeats, stalled_seconds, expedited, expedites, accepted_content, stall, fallbacks, open_time, first_open_time, attempts,
         target_edits, edits_rest
     }

@@ -102,8 +102,8 @@ pub enum IndexKey {
     HadReported,
     /// RenderTasks of bootstrap charts with a recent record that this Release was uninstalled without a confirmation.
     Uninstalled(ObjectName),
-    /// RenderTasks of bootstrap charts in which this Release has the workload that an earlier management cluster has delivered.
-    TakenOver(ObjectName),
+    /// Targets that know an older chart than the registry has.
+    Outdated,
     /// RenderTasks of bootstrap charts with the record of a [withdrawn](Self::withdrawn) version.
     Withdrawn(Arc<str>),
     /// Releases that depend on the workload with this unique name.

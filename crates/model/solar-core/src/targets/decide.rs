@@ -113,19 +113,18 @@ fn next_status(
     announcement: Option<&BootstrapState>,
     installed: Option<&Comparison<'_>>,
 ) -> TargetStatus {
-    let Examined { registry, past, decided: Decided { next, restores, .. }, .. } = examined;
-    let mut status = if past.is_replaced {
-        status::replaced(view)
+    let Examined { registry, past, decided: Decided { next, .. }, .. } = examined;
+    let mut status = if past.awaits_recovery() {
+        status::awaiting_recovery(view, past)
     } else if view.target.suspended {
         status::suspended(view, past, next, announcement)
     } else {
         status::of(view, owned, past, registry, examined.parts(), bootstrap_chart)
     };
-    status.restores.clone_from(restores);
     let edited = examined.releases.accepted.iter().filter(|it| it.awaits_turn(view, past));
     status.edited = edited.map(|it| it.release.meta.name.to_string()).collect();
     status.edited.sort();
-    differences::set(view, past, examined.parts(), &mut status);
+    differences::set(past, examined.parts(), &mut status);
     bootstrap::record::show(view, past, &mut status);
     removing::set(view, past, next, &mut status);
     status.leaving = removing::leaving(view, past);
@@ -189,7 +188,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
     let examined = Examined::of(view, owned);
     let Examined { registry, past, releases, release_charts, decided } = &examined;
     let Decided { next, timers, question, checked, .. } = decided;
-    let stands_still = view.target.suspended || past.is_replaced;
+    let stands_still = view.target.suspended || past.awaits_recovery();
     // A Release has to learn of the edits of a suspended Target, too.
     if let Some(question) = question
         && (!stands_still || matches!(question, Question::Userdata(_)))
@@ -202,7 +201,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
         installed::is_followed(view).then(|| Comparison::of(view, owned, past, parts, &bootstrap_chart));
     let ask_for_report = installed.as_ref().and_then(Comparison::ask_again);
     let announcement = usable
-        .filter(|_| view.target.suspended && !past.is_replaced)
+        .filter(|_| view.target.suspended && !past.awaits_recovery())
         .and_then(|registry| bootstrap::announcement::plan(view, owned, registry, past, &next.absent));
     let mut status =
         next_status(view, owned, &examined, &bootstrap_chart, announcement.as_ref(), installed.as_ref());
@@ -213,10 +212,15 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> Result<TargetPlan, Question> {
         let announcement = announcement.filter(|_| withdrawn.is_empty());
         let wake_after =
             earliest([ask_for_report, announcement.as_ref().and_then(BootstrapState::ask_again)]);
-        let steps = match &announcement {
+        let mut steps = match &announcement {
             Some(chart) => steps_to_announce(view, registry, chart, &status),
             None => status::write(view, &status).into_iter().chain(withdrawn).collect(),
         };
+        if let Some(precaution) =
+            usable.filter(|_| past.is_outdated).and_then(|it| Precaution::of(view, past, it, false))
+        {
+            precaution.apply(view, &mut steps, &mut deliveries);
+        }
         return Ok(TargetPlan {
             checked: checked.clone(),
             steps,

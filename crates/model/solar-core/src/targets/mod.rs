@@ -40,7 +40,7 @@ mod withdrawal;
 
 pub use base::acceptance::{Acceptance, SentAcceptances};
 pub use base::begun::Begun;
-pub use base::cached::{CachedTarget, TARGET, writer_id};
+pub use base::cached::{CachedTarget, Renewal, TARGET, writer_id};
 pub use base::confirm::{
     KnownBindings, StillBound, has_dependents, still_bound, to_missing_target, unwatched_bindings,
     unwatched_registry_binding,
@@ -60,9 +60,6 @@ pub use charts::version::{known_version, latest_bootstrap, unused_version};
 pub use decide::{debounce, decide, deliveries};
 pub use past::history::{EarlierCharts, HistoryLookUp};
 pub use past::predecessors::Predecessors;
-pub use past::restore_labels;
-pub use past::restored::{RestoredKind, RestoredObject};
-pub(crate) use past::restored::{RestoredObjects, wake_for_restore};
 pub use preview::{Accepted, Preview, Start, preview};
 pub use report::inputs::inputs;
 pub use report::partial::{partial_deliveries, refusal};

@@ -42,7 +42,7 @@ pub struct Preview {
     pub obstacle: Option<String>,
     /// Whether another Target replaces it, so that it never uninstalls anything.
     pub is_replaced: bool,
-    /// Whether it accepts and delivers all that it has or is bound to, without a rename or a restore. Only holds and removals ask
+    /// Whether it accepts and delivers all that it has or is bound to, without a rename. Only holds and removals ask
     /// about other Targets, and about Releases that are not bound.
     pub is_self_contained: bool,
     /// What its cluster runs if it has all of these, even the held ones. Only for [`Start::Nothing`].
@@ -108,6 +108,7 @@ pub fn preview(
     }
     let Examined { registry, past, releases, release_charts, decided: Decided { next, .. } } = examined;
     let obstacle = match &next.wait {
+        _ if past.is_outdated => Some(super::report::status::OUTDATED.to_owned()),
         _ if target.suspended => Some("The Target is suspended".to_owned()),
         _ if registry.usable.is_none() => Some(registry.condition.message),
         Some(Wait::Names(hold)) => Some(hold.to_string()),
@@ -127,8 +128,7 @@ pub fn preview(
         && releases.unaccepted.is_empty()
         && next.holds.is_empty()
         && obstacle.is_none()
-        && target.former_names.is_empty()
-        && !cache.has_restores();
+        && target.former_names.is_empty();
     let limits = leaving.into_iter().filter_map(|(release, entry)| {
         let live =
             cache.releases.get(&release).map(|it| (it.max_uninstalls.as_deref(), it.selector.is_some()));

@@ -20,7 +20,7 @@ use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::store::triggers::{Affected, Triggers, add, existence_changed, has_changed, protect};
 use crate::target_report::TARGET_REPORT;
-use crate::targets::{CachedTarget, TARGET, wake_for_restore};
+use crate::targets::{CachedTarget, TARGET};
 
 impl Triggers for CachedTarget {
     const STATUS_OWNER: Option<ActorKind> = Some(TARGET);
@@ -34,7 +34,6 @@ impl Triggers for CachedTarget {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let Some(name) = old.or(new).map(|target| target.meta.name.clone()) else { return };
         let metas = (old.map(|t| &t.meta), new.map(|t| &t.meta));
         let annotated = |target: &Self| {

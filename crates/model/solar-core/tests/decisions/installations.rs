@@ -112,10 +112,11 @@ fn a_look_up_prefers_the_own_charts_and_then_those_of_the_last_former_name() {
 
 #[test]
 fn the_agent_of_a_target_that_was_deleted_here_is_not_inherited() {
-    for (what, deleted_at, inherits) in [
-        ("a rebuild", None, true),
-        ("created again", Some(3), false),
-        ("another writer went on", Some(2), true),
+    for (what, deleted_at, has_artifact, inherits) in [
+        ("a rebuild", None, false, true),
+        ("created again before its tag is gone", Some(3), true, false),
+        ("another writer went on", Some(2), true, true),
+        ("its namespace was deleted, so its tag has stayed", Some(3), false, true),
     ] {
         let (mut cache, mut target) = (Cache::default(), support::target("edge", "berlin", "reg"));
         let new = CachedTarget::from(&target);
@@ -123,6 +124,13 @@ fn the_agent_of_a_target_that_was_deleted_here_is_not_inherited() {
             target.status = Some(api::TargetStatus { bootstrap_version, ..Default::default() });
             cache.insert(CachedTarget::from(&target));
             cache.remove::<CachedTarget>(&name("edge/berlin"));
+        }
+        if has_artifact {
+            let spec = serde_json::json!({ "baseURL": "host", "repository": "edge/bootstrap-berlin", "tag": "v0.0.2", "renderTaskRef": "a" });
+            let artifact =
+                serde_json::json!({ "metadata": { "namespace": "edge", "name": "a" }, "spec": spec });
+            let artifact: api::RenderArtifact = serde_json::from_value(artifact).unwrap();
+            cache.insert(solar_core::render_artifact::CachedRenderArtifact::from(&artifact));
         }
         let record =
             api::ChartRecord { had_reported: true, agent_key: Some("key".into()), ..Default::default() };

@@ -85,7 +85,6 @@ impl Default for Model {
                 stale_grace: std::time::Duration::ZERO,
                 keep_bootstraps: 0,
                 removal_delay: std::time::Duration::ZERO,
-                restore_lasts: std::time::Duration::from_hours(24),
                 max_uninstalls: None,
                 watched: None,
             },

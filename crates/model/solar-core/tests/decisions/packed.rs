@@ -96,11 +96,9 @@ proptest! {
         comes_back(api::TargetStatus {
             cause: cause.clone(),
             held: a.iter().map(|it| api::HeldRelease { release: it.clone(), reason: "Faulty".into(), message: b.clone(), identity: c.clone(), until: time.clone(), running: b.clone(), wanted: c.clone() }).collect(),
-            takeover_time: time.clone(),
             leaving: a.iter().cloned().collect(),
             observed_inputs: b.clone().zip(c.clone()).into_iter().collect(),
             edited: vec!["fleet/web".to_owned()],
-            restores: a.iter().map(|it| api::NoticedRestore { namespace: it.clone(), name: "last-night".into(), time: time.clone(), over: b.is_some() }).collect(),
             with_workloads: a.iter().cloned().collect(),
             with_objects: b.iter().cloned().collect(),
             writer: a.clone(),

@@ -220,6 +220,11 @@ pub fn of(explanation: &Explanation) -> Advice {
             "solar-controller recover --dry-run".to_owned(),
             page,
         ),
+        (_, bootstrap_ready::OUTDATED) => (
+            "Apply git first, as your pipeline does. Then run the command in that checkout.",
+            "solar-controller recover".to_owned(),
+            "restore#recover",
+        ),
         (_, ready::SUSPENDED) => {
             ("Resume it.", format!("solar-controller resume {}", word(&name.to_string())), page)
         }
@@ -296,7 +301,7 @@ pub(crate) fn hold(release: &ObjectName, reason: HoldReason, targets: &[ObjectNa
         }
         HoldReason::AwaitingCheck | HoldReason::CheckFailed => rollout(release, reason.as_str()),
         HoldReason::Restored => Advice::new(
-            "Apply the current Release, or revert a commit that was stopped. Only run the command if the Release should replace what the clusters run.",
+            "Apply git, or revert a commit that was stopped. Only run the command if the Release should replace what the clusters run.",
             format!("solar-controller accept-restore {own}"),
             "restore#older-content-after-a-restore",
         ),

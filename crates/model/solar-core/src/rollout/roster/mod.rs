@@ -410,8 +410,7 @@ impl Roster {
         }
         let wanted = self.basis.content.as_deref();
         if is_member {
-            let first = wanted.filter(|_| self.way == Way::Staged(String::new()));
-            self.findings.insert(&name, delivery.as_ref(), first);
+            self.findings.insert(&name, delivery.as_ref(), wanted, self.way == Way::Staged(String::new()));
         }
         if let Some((stages, delivery)) = stages.zip(delivery.as_ref()).filter(|_| is_member) {
             let of_other = Seen::default();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api as api;
+use solar_api::conditions::bootstrap_ready;
 
 use super::confirmation::Confirmation;
 use crate::charts::layout;
@@ -74,6 +75,8 @@ pub struct CachedTarget {
     pub revoked_at: Option<Timestamp>,
     /// `status.hadReported`.
     pub had_reported: bool,
+    /// Whether the stored status says that it is outdated.
+    pub is_outdated: bool,
     /// Status as stored.
     pub status: Packed<api::TargetStatus>,
 }
@@ -132,6 +135,30 @@ impl CachedTarget {
 /// The uid is always part of it, because a backup or a manifest may copy the annotation to another object.
 pub fn writer_id(uid: &str, renewal: Option<&str>) -> String {
     renewal.map_or_else(|| uid.to_owned(), |renewal| format!("{uid}.{}", hash8(renewal)))
+}
+
+/// What `recover` says in the value of [`api::names::WRITER_ANNOTATION`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Renewal {
+    /// The highest bootstrap version that it has seen.
+    pub after: i64,
+    /// Whether the objects may be older than the charts of the fleet, so that the state of their rollouts proves nothing.
+    pub follows_restore: bool,
+}
+
+impl Renewal {
+    const RESTORED: &str = "-restored";
+
+    /// Reads the annotation. Other text renews the writer, and says nothing more.
+    pub fn parse(value: Option<&str>) -> Self {
+        let after = value.and_then(|it| it.split_once('-')?.0.parse().ok()).unwrap_or_default();
+        Self { after, follows_restore: value.is_some_and(|it| it.ends_with(Self::RESTORED)) }
+    }
+
+    /// Returns the annotation, with a part that no other renewal has.
+    pub fn to_text(self, unique: &str) -> String {
+        format!("{}-{unique}{}", self.after, if self.follows_restore { Self::RESTORED } else { "" })
+    }
 }
 
 /// Returns the time of the last revocation in whole seconds, as a chart stores it. Other text counts as the Target's creation.
@@ -209,6 +236,11 @@ impl From<&api::Target> for CachedTarget {
                 .filter(|it| api::ChartRecord::is_login(it)),
             revoked_at: revocation(&target.metadata),
             had_reported: target.status.as_ref().is_some_and(|status| status.had_reported),
+            is_outdated: target
+                .status
+                .iter()
+                .flat_map(|it| &it.conditions)
+                .any(|it| it.type_ == bootstrap_ready::TYPE && it.reason == bootstrap_ready::OUTDATED),
             status: target.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }
@@ -234,6 +266,7 @@ impl CachedObject for CachedTarget {
         let mut keys = vec![IndexKey::Registry(self.registry.clone()), here];
         keys.extend(IndexKey::into_another(&self.meta.name, Some(&self.registry)));
         keys.extend(self.had_reported.then_some(IndexKey::HadReported));
+        keys.extend(self.is_outdated.then_some(IndexKey::Outdated));
         keys.extend(self.former_names.iter().cloned().map(IndexKey::Target));
         keys.extend(self.leaving.iter().filter(|_| !self.meta.terminating).cloned().map(IndexKey::Release));
         let holds = self.holds.iter().filter(|_| !self.meta.terminating);

@@ -6,15 +6,13 @@
 use solar_api::names::REMOVAL_ANNOTATION_PREFIX;
 
 use super::cached::CachedTarget;
-use super::noticed;
 use crate::naming::hash::hash8;
 use crate::naming::identity::Identity;
-use crate::naming::object::Meta;
 
 /// A person has confirmed that a workload may leave a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Confirmation {
-    /// The [mark](Self::mark) of the Target. A restored or copied annotation confirms nothing.
+    /// The uid of the Target. A restored or copied annotation confirms nothing.
     pub target: Box<str>,
     /// The Target's bootstrap version at that time.
     pub version: i64,
@@ -23,20 +21,9 @@ pub struct Confirmation {
 }
 
 impl Confirmation {
-    /// Returns the uid of a Target. A restore that overwrites the Target keeps that, so a hash follows while the Target has its
-    /// label. It covers the name of the restore, and the time when it was noticed, because the name may be used again.
-    /// Returns `None` until the status lists the restore.
-    pub fn mark(target: &CachedTarget) -> Option<Box<str>> {
-        let Meta { uid, name, restored: Some(restore), .. } = &target.meta else {
-            return Some(target.meta.uid.clone());
-        };
-        let since = noticed::second(&noticed::open_in(target, &name.sibling(&**restore))?);
-        Some(format!("{uid}-{}", hash8(&format!("{restore} {since}"))).into())
-    }
-
     /// Returns whether it is meant for this Target object.
     pub(crate) fn is_for(&self, target: &CachedTarget) -> bool {
-        Self::mark(target).is_some_and(|mark| mark == self.target)
+        target.meta.uid == self.target
     }
 
     /// Returns the key and the value of its annotation.

@@ -6,7 +6,7 @@
 //! | `plan`, `view`, `owned` | input and result of a decision, and the tasks and bindings of the Target |
 //! | `held` | why a workload is held, and the one table of what each cause means |
 //! | `installation` | the workloads that a cluster may run |
-//! | `noticed`, `confirmation` | the restores in the status, and the annotations of `confirm-removal` |
+//! | `confirmation` | the annotations of `confirm-removal` |
 //! | `confirm` | checks before steps that cannot be undone |
 //! | `timers` | the waits that time ends |
 //! | `begun`, `grace` | the version of the charts that is finished before newer input is taken, and grace periods |
@@ -21,7 +21,6 @@ pub(super) mod events;
 pub(super) mod grace;
 pub(super) mod held;
 pub(super) mod installation;
-pub(super) mod noticed;
 pub(super) mod owned;
 pub(super) mod plan;
 pub(super) mod timers;

@@ -34,8 +34,6 @@ pub struct TargetOptions {
     /// How long a release or a pull secret must be missing before the next charts do without it. A renamed binding is
     /// deleted and created again.
     pub removal_delay: Duration,
-    /// How long a restore lasts at least. A removal that begins meanwhile waits for a confirmation, however long that takes.
-    pub restore_lasts: Duration,
     /// The limit for Releases without `spec.maxUninstalls`.
     pub max_uninstalls: Option<Share>,
     /// The watched namespaces; `None` means all.
@@ -50,7 +48,6 @@ impl TargetOptions {
             stale_grace: Duration::from_secs(3_600),
             keep_bootstraps: 3,
             removal_delay: Duration::from_secs(120),
-            restore_lasts: Duration::from_hours(24),
             max_uninstalls: None,
             watched: None,
         }
@@ -158,8 +155,6 @@ pub enum Missing {
     Dependents(Arc<str>),
     /// Whatever the cluster may run, because the content of the last bootstrap chart is unknown.
     UnknownReleases,
-    /// The last effects of a restore that is about to be over.
-    EffectsOfRestore,
     /// The pull secret for this host.
     PullSecret(Box<str>),
 }

@@ -4,7 +4,7 @@
 //! Such a chart repeats the last one, and so changes no workload. Any other Target needs no such rule, because both are changes of
 //! its input.
 
-use solar_api::{BootstrapRelease, RemovalRecord};
+use solar_api::RemovalRecord;
 
 use super::chart::{self, BootstrapState, Input};
 use crate::registry::CachedRegistry;
@@ -30,17 +30,10 @@ pub(crate) fn plan(
     if has_announced && !has_revocation || target.excess.is_some() {
         return None;
     }
-    // Once this chart is the newest, only these flags show that its content was found.
-    let is_found = !past.provenance.is_own();
-    let copy = |it: &InstalledRelease| {
-        let entry = it.held(target.userdata);
-        (it.name.to_string(), BootstrapRelease { inherited: entry.inherited || is_found, ..entry })
-    };
-    let records =
-        past.removed().iter().map(|it| RemovalRecord { inherited: it.inherited || is_found, ..it.into() });
+    let copy = |it: &InstalledRelease| (it.name.to_string(), it.held(target.userdata));
     let input = Input {
         entries: &past.undropped().map(copy).collect(),
-        removed: &records.collect::<Vec<_>>(),
+        removed: &past.removed().iter().map(RemovalRecord::from).collect::<Vec<_>>(),
         absent,
         dropped: &[],
         userdata: target.userdata,

@@ -10,7 +10,6 @@ use crate::naming::object::ObjectName;
 use crate::profile::{self, CachedProfile};
 use crate::reference_grant::limits;
 use crate::registry::CachedRegistry;
-use crate::release::changes::{self, Changes};
 use crate::render_task::InstalledRelease;
 use crate::reporting::condition::{self, Status};
 use crate::store::table::IndexKey;
@@ -20,9 +19,8 @@ use crate::targets::base::view::View;
 use crate::targets::charts::release_charts::{ReleaseChart, ReleaseCharts};
 use crate::targets::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 use crate::targets::next::limit::LEAVING;
-use crate::targets::past::{Past, history, takeover};
+use crate::targets::past::found;
 use crate::targets::wanted::releases::{BoundRelease, Releases};
-use crate::targets::wanted::unaccepted::Names;
 use crate::targets::wanted::{baseline, rivals};
 use crate::{rollout, rollout_check};
 
@@ -90,21 +88,12 @@ impl Fleet for Lookups<'_> {
         })
     }
 
-    fn changes(&self, release: &ObjectName) -> Changes {
-        let Some(release) = self.view.cache.releases.get(release) else { return Changes::default() };
-        changes::of(self.view.cache, release, self.view.now).into()
+    fn is_accepted(&self, release: &ObjectName, mark: &str) -> bool {
+        self.view.cache.releases.get(release).is_some_and(|it| found::is_accepted(it, mark))
     }
 
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {
-        history::is_held_elsewhere_after_restore(self.view.cache, self.view.name(), release)
-    }
-
-    fn is_late_arrival(&self, past: &Past, release: &ObjectName, created: i64) -> bool {
-        takeover::is_late_arrival(&self.view, past, release, created)
-    }
-
-    fn unique_name(&self, release: &ObjectName) -> Option<String> {
-        Names::of(&self.view, self.view.cache.releases.get(release)?).unique_name
+        found::is_held_elsewhere(self.view.cache, self.view.name(), release)
     }
 
     fn exclude_each_other(&self, one: &ObjectName, other: &ObjectName) -> bool {

@@ -15,10 +15,7 @@ pub(super) mod record;
 
 use std::time::Duration;
 
-use solar_api::NoticedRestore;
-
 use self::lookups::Lookups;
-use crate::delivery::Finding;
 use crate::naming::hash::PayloadHash;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
@@ -42,8 +39,6 @@ use crate::targets::wanted::workloads::Workloads;
 pub(crate) struct Decided {
     pub(crate) next: NextChart,
     pub(crate) timers: Timers,
-    /// The restores for the status.
-    pub(crate) restores: Vec<NoticedRestore>,
     /// What the actor must read before this decision counts.
     pub(crate) question: Option<Question>,
     /// The keys of the checks of values that this decision has used.
@@ -85,10 +80,6 @@ pub(crate) fn decide(
             has_its_values: last.is_some_and(|last| bound.input.is_in(last)),
             values: bound.input.wanted.as_ref(),
             probation: baseline::probation(view, past, bound),
-            is_only_compared: releases
-                .baselines
-                .get(release)
-                .is_some_and(|it| it.finding == Finding::Undecided),
             has_limits: bound.grant.is_some(),
             bound_since: bound.binding.created,
             is_binding_edited: bound.binding.meta.generation != 1,
@@ -106,13 +97,12 @@ pub(crate) fn decide(
         fleet: &lookups,
     };
     let next = next_chart::plan(&facts, &mut timers);
-    let restores = past.provenance.restores.next(view, next.is_settled, &mut timers);
     let question = if open.is_empty() {
         next.needs_unwatched.then_some(Question::UnwatchedBindings)
     } else {
         Some(Question::Userdata(open))
     };
-    Decided { next, timers, restores, question, checked: used }
+    Decided { next, timers, question, checked: used }
 }
 
 /// Returns why an accepted Release can have no chart: because of its names, its pull secrets or its version.
@@ -146,35 +136,20 @@ fn obstacle(
     Some((Cause::Contradicts, objection))
 }
 
-/// Compares a `chart` and the values from the Target with the entry `last`, if that is ahead of a restore or a rebuild.
+/// Compares a `chart` and the values from the Target with the entry `last`, if the Target has found that.
 fn likeness(view: &View<'_>, chart: &ReleaseChart, last: &InstalledRelease) -> Option<Likeness> {
-    last.ahead_since()?;
-    let (bound, entry) = (&chart.bound, last.entry());
+    let bound = Some(&chart.bound).filter(|_| last.is_found())?;
     let live = view.cache.releases.get(&bound.release.meta.name)?;
+    let has_its_values = bound.input.is_in(last) && !bound.input.is_edited();
+    if !has_its_values || !last.content().is_some_and(|it| chart.has_content(&it)) {
+        return Some(Likeness::Differs);
+    }
     let of_spec =
         live.version().and_then(|it| view.cache.component_versions.get(it)).map(|it| live.content.id(it));
-    let has_its_values = bound.input.is_in(last) && !bound.input.is_edited();
-    let is_on_a_target = live.rollout_state().is_some_and(|state| {
-        state
-            .revisions
-            .iter()
-            .any(|it| it.revision == state.revision && it.targets > it.pending.unwrap_or_default())
-    });
-    let is_higher = baseline::chart(bound).is_some_and(|new| baseline::is_behind(last, &new));
-    Some(Likeness {
-        is_running: last.content().is_some_and(|it| chart.has_content(&it)) && has_its_values,
-        continues_rollout: is_on_a_target
-            && has_its_values
-            && entry.settings_hash == Some(chart.settings_hash())
-            && is_higher,
-        keeps_version: is_higher
-            || match &entry.version_hash {
-                Some(running) => **running == *bound.version.version_hash,
-                // An earlier controller has written the entry.
-                None => entry.chart.is_some() && entry.chart == baseline::chart(bound),
-            },
-        is_of_spec: !chart.is_superseded && of_spec == Some(bound.release.content.id(&bound.version)),
-    })
+    let is_withdrawn = live.rollout_state().is_some_and(|it| rollout::withdrawal(it, &it.revision).is_some());
+    let is_of_spec = is_withdrawn || of_spec == Some(bound.release.content.id(&bound.version));
+    let is_final = is_of_spec && !live.is_undecided && !chart.is_superseded;
+    Some(if is_final { Likeness::Equal } else { Likeness::EqualForNow })
 }
 
 /// Returns when the window opens for which a revision of `bound` waits on this Target.

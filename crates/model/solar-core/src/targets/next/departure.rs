@@ -9,7 +9,7 @@ use super::facts::{Facts, Unwatched};
 use super::limit::{self, UninstallPermission};
 use super::outcome::Bound;
 use super::slot::{Binding, Slot};
-use super::{backups, doubts, kept_kinds};
+use super::{doubts, kept_kinds};
 use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::ObjectName;
 use crate::relations::share::Share;
@@ -75,7 +75,7 @@ pub(super) struct Departure<'a> {
     pub(super) release: &'a ObjectName,
     /// Why it stays; `None` if its removal goes ahead.
     pub(super) hold: Option<(Cause, String)>,
-    /// Whether a restore may have unbound or displaced it.
+    /// Whether the Target has found it, and so has not seen a person unbind or displace it.
     pub(super) may_be_from_restore: bool,
     /// Whether it stays as a plain Helm release.
     pub(super) is_kept: bool,
@@ -109,7 +109,7 @@ pub(super) fn of_each<'a>(facts: &Facts<'a>, bound: &[Bound<'a>], timers: &mut T
             Gate::LastChecks => it.last_checks(facts, timers),
             Gate::Obstacle => it.obstacle.clone(),
             Gate::TooMany => Some(it.too_many()),
-            Gate::MaybeRestored => Some(it.maybe_restored(facts)),
+            Gate::MaybeRestored => Some(it.maybe_restored()),
             Gate::Delay => Some(it.delayed(facts)),
         };
     }
@@ -198,7 +198,7 @@ impl<'a> Departure<'a> {
             Binding::Absent => None,
         };
         let (entry, release) = (slot.last.filter(|it| !it.presence().is_dropped())?, &slot.release);
-        let may_be_from_restore = backups::may_explain(facts, entry, winner);
+        let may_be_from_restore = facts.past.provenance.has_found(entry);
         let progress = if facts.target.confirmation_of(&entry.identity).is_some() {
             Progress::Confirmed
         } else if entry.presence().has_begun_removal() {
@@ -316,7 +316,7 @@ impl<'a> Departure<'a> {
         (Cause::TooManyUninstalls, message)
     }
 
-    fn maybe_restored(&self, facts: &Facts<'_>) -> (Cause, String) {
+    fn maybe_restored(&self) -> (Cause, String) {
         let (release, name, remedy, confirm) =
             (self.release, &self.entry.name, self.remedy(), self.confirm_command());
         let (change, doubt) = match self.winner {
@@ -326,11 +326,8 @@ impl<'a> Departure<'a> {
                 "its binding may only be missing after a restore or a rebuild",
             ),
         };
-        let restore = backups::open_restore(facts, self.entry, self.winner);
-        let restore =
-            restore.map(|it| format!(" (a restore in {} is not over)", it.namespace)).unwrap_or_default();
         let message = format!(
-            "{change}, but the workload {name} stays, because {doubt}{restore}. To keep it, {remedy}. To remove it, run `{confirm}`"
+            "{change}, but the workload {name} stays, because {doubt}. To keep it, apply git, or {remedy}. To remove it, run `{confirm}`"
         );
         (Cause::UnbindingNotSeen, message)
     }

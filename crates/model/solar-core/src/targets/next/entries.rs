@@ -3,15 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{BootstrapRelease, RemovalStep};
 
 use super::departure::Departure;
 use super::facts::Facts;
 use super::outcome::{Bound, NextEntry};
 use super::removal::Removals;
-use super::{backups, kept_kinds, later};
+use super::{kept_kinds, later};
 use crate::naming::fit::fit;
 use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
@@ -54,8 +52,7 @@ impl<'a> Entries<'a> {
             }
         }
         for it in staying {
-            let inherited = it.may_be_from_restore || facts.past.provenance.has_found_leaving(it.entry);
-            let mut entry = BootstrapRelease { inherited, ..it.entry.held(facts.target.userdata) };
+            let mut entry = it.entry.held(facts.target.userdata);
             kept_kinds::remember(facts, it.release, &mut entry);
             carried.push(Carried { release: it.release, name: &it.entry.name, entry });
         }
@@ -109,11 +106,8 @@ fn new_entry<'a>(
         digest: digest.clone(),
         target_values: accepted.values.cloned(),
         former_dependents: removals.former_dependents(accepted.unique_name),
-        inherited: backups::has_restored_rival(facts, bound),
         taken_over: later::stays_taken_over(bound, digest),
-        ahead_since: later::ahead_since(facts, bound)
-            .and_then(|it| Timestamp::from_second(it).ok())
-            .map(Time),
+        found: later::next_mark(facts, bound),
         ..facts.fleet.new_entry(bound.release, bound.last, &is_affected)?
     };
     entry.keep_is_pending = kept_kinds::is_pending(facts, bound.last, &entry);
@@ -134,10 +128,5 @@ fn held_entry(facts: &Facts<'_>, bound: &Bound<'_>, last: &InstalledRelease) -> 
     }
     // It is bound again, so a later unbinding has to wait for the dependents anew.
     entry.removal.take_if(|removal| removal.step == RemovalStep::Dependents);
-    // A binding from a backup proves nothing until its Release is there, which may come from that backup, too.
-    let is_still_in_doubt = entry.inherited && live.is_none();
-    entry.inherited = is_still_in_doubt
-        || backups::has_restored_rival(facts, bound)
-        || facts.past.provenance.has_found_leaving(last);
     entry
 }

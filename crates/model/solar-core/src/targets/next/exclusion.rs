@@ -1,6 +1,5 @@
 //! Keeps a new workload from running beside a rival that stays for now.
 
-use super::backups;
 use super::departure::Departure;
 use super::facts::Facts;
 use super::outcome::{Bound, NextEntry};
@@ -37,7 +36,7 @@ enum Conflict {
     Displaces,
     /// The other Release is gone, and its labels with it.
     Unknown {
-        /// Whether the new Release has a selector, and may come from a backup.
+        /// Whether the new Release has a selector, which may match these labels.
         may_displace: bool,
         /// Whether its binding was there before, and may have been filtered because of these labels.
         has_waited: bool,
@@ -59,7 +58,7 @@ fn must_wait(arrival: Arrival, conflict: Conflict, staying: Staying<'_>) -> bool
 
 fn conflict(facts: &Facts<'_>, new: &AcceptedRelease<'_>, other: &ObjectName) -> Conflict {
     if facts.fleet.release(other).is_none() {
-        let may_displace = backups::may_displace(facts, new.release, other);
+        let may_displace = facts.fleet.release(new.release).is_some_and(|it| it.has_anti_affinity);
         Conflict::Unknown { may_displace, has_waited: facts.clock.is_old(new.bound_since) }
     } else if facts.fleet.displaces(new.release, other) {
         Conflict::Displaces

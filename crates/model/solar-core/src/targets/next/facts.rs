@@ -8,7 +8,6 @@ use super::slot::{Binding, Slot};
 use crate::charts::layout;
 use crate::naming::object::ObjectName;
 use crate::relations::share::Share;
-use crate::release::changes::Changes;
 use crate::render_task::InstalledRelease;
 use crate::target_report::Observation;
 use crate::targets::base::cached::CachedTarget;
@@ -83,13 +82,10 @@ pub(crate) struct Losses {
 pub(crate) trait Fleet {
     /// Returns the Release, or `None` if it does not exist.
     fn release(&self, release: &ObjectName) -> Option<LiveRelease<'_>>;
-    fn changes(&self, release: &ObjectName) -> Changes;
-    /// Returns whether another Target holds the Release with the reason `Restored`.
+    /// Returns whether a person has accepted the Release since the Target has set this `mark`.
+    fn is_accepted(&self, release: &ObjectName, mark: &str) -> bool;
+    /// Returns whether another Target holds the Release with the reason `Restored`, or is outdated.
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool;
-    /// Returns whether a binding that was `created` after the Target's first chart still belongs to a rebuild.
-    fn is_late_arrival(&self, past: &Past, release: &ObjectName, created: i64) -> bool;
-    /// Returns the unique name of a Release that exists, as far as it is known.
-    fn unique_name(&self, release: &ObjectName) -> Option<String>;
     /// Returns whether a selector keeps the two from running together on this Target.
     fn exclude_each_other(&self, one: &ObjectName, other: &ObjectName) -> bool;
     /// Returns whether they exclude each other, and `other` has to give way.

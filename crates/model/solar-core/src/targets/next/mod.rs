@@ -7,14 +7,12 @@
 //! | `next_chart` | the order of the rules, and their result |
 //! | `facts`, `slot` | what the rules know: one slot for each workload, and the questions that are too costly to answer in advance |
 //! | `outcome` | whether a bound Release, taken by itself, is delivered, awaited or held |
-//! | `later` | the Releases that differ from their workloads after a restore or a rebuild |
-//! | `backups` | the removals that a restore may have caused |
+//! | `later` | the Releases that differ from what the Target has found |
 //! | `successors`, `neighbours`, `exclusion` | the bound Releases that must wait for another workload |
 //! | `departure`, `doubts`, `limit` | whether a workload without a binding may leave |
 //! | `removal`, `records` | the steps of a removal, and its record for the cluster |
 //! | `entries`, `holds`, `wait` | the entries of the chart, the items of the status, and what stops the whole Target |
 
-mod backups;
 mod departure;
 mod doubts;
 mod entries;

@@ -11,7 +11,7 @@ use super::facts::Facts;
 use super::outcome::{self, Bound, NextEntry};
 use super::removal::{self, Removals};
 use super::wait::{self, Wait};
-use super::{backups, exclusion, holds, later, neighbours, records, successors};
+use super::{exclusion, holds, later, neighbours, records, successors};
 use crate::naming::object::ObjectName;
 use crate::targets::base::held::Held;
 use crate::targets::base::timers::Timers;
@@ -39,8 +39,6 @@ pub(crate) struct NextChart {
     pub(crate) wait: Option<Wait>,
     /// Whether the Target needs a chart at all.
     pub(crate) is_needed: bool,
-    /// Whether the Target makes charts, and no removal waits. Only then can a restore end.
-    pub(crate) is_settled: bool,
     /// Whether the actor must read the bindings in namespaces that are not watched, before this decision counts.
     pub(crate) needs_unwatched: bool,
     /// The keys of the annotations of `confirm-removal` that are used up.
@@ -58,9 +56,8 @@ impl NextChart {
 fn apply_rules<'a>(facts: &Facts<'a>, timers: &mut Timers) -> (Vec<Bound<'a>>, Vec<Departure<'a>>) {
     // 1. Each bound Release by itself: its chart, its values and its checks.
     let mut bound = outcome::of_each(facts, timers);
-    // 2. A restored or rebuilt Release changes nothing, and loses an outdated entry. All later rules ask whether a Release has an entry.
-    later::hold_outdated(facts, &mut bound, timers);
-    backups::forget_outdated_entries(facts, &mut bound);
+    // 2. A Release changes nothing that the Target has found. It may lose an outdated entry, and all later rules ask whether it has one.
+    later::hold_differing(facts, &mut bound, timers);
     // 3. A Release that takes over an unbound workload waits for the removal delay.
     successors::delay(facts, &mut bound, timers);
     // 4. The holds so far spread to dependents. This precedes the departures, because a held Release keeps its old dependencies, and
@@ -102,7 +99,6 @@ pub(crate) fn plan(facts: &Facts<'_>, timers: &mut Timers) -> NextChart {
     let (entries, carried) = entries.finish();
     NextChart {
         is_needed: !entries.is_empty() || !new_records.is_empty() || needs_empty_chart(facts, &bound),
-        is_settled: facts.has_registry && !facts.target.suspended && wait.is_none() && staying.is_empty(),
         needs_unwatched: departures.iter().any(|it| it.needs_unwatched),
         absent: absent(&bound, &entries),
         entries,

@@ -31,9 +31,8 @@ pub(super) fn of_entry(facts: &Facts<'_>, entry: &InstalledRelease, keep: bool) 
         after_version: facts.past.version().max(confirmed.map_or(0, |it| it.version)),
         time: Some(Time(second)),
         confirmed: confirmed.is_some(),
-        inherited: facts.past.provenance.has_found_leaving(entry),
         keep,
-        ahead_since: None,
+        ..RemovalRecord::default()
     }
 }
 

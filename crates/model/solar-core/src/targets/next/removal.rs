@@ -118,14 +118,7 @@ pub(super) fn plan(facts: &Facts<'_>, going: &[&Departure<'_>], timers: &mut Tim
             }
         };
         if removal.is_some() {
-            let inherited = facts.past.provenance.has_found_leaving(it.entry);
-            let entry = BootstrapRelease {
-                keep: it.is_kept,
-                removal,
-                inherited,
-                former_dependents: dependents,
-                ..last
-            };
+            let entry = BootstrapRelease { keep: it.is_kept, removal, former_dependents: dependents, ..last };
             removals.entries.insert(name.clone(), entry);
         }
     }

@@ -55,12 +55,10 @@ pub(crate) struct AcceptedRelease<'a> {
     pub(crate) has_its_values: bool,
     /// Whether the Target has that.
     pub(crate) checked: Checked,
-    /// How its chart compares with its entry, if that has `aheadSince`.
+    /// How its chart compares with its entry, if the Target has found that.
     pub(crate) likeness: Option<Likeness>,
     /// How long other Targets still have to say that its first revision takes a workload over.
     pub(crate) probation: Option<Duration>,
-    /// Whether its revision was picked regardless of its stages, in order to compare it with what the cluster runs.
-    pub(crate) is_only_compared: bool,
     /// Whether a ReferenceGrant limits it.
     pub(crate) has_limits: bool,
     /// When its binding was created, in seconds since 1970.
@@ -69,18 +67,14 @@ pub(crate) struct AcceptedRelease<'a> {
     pub(crate) is_binding_edited: bool,
 }
 
-/// How the content that a Release has for this Target compares with its workload, and with its spec.
-#[derive(Clone, Copy)]
-#[allow(clippy::struct_excessive_bools, reason = "they are the columns of a table")]
-pub(crate) struct Likeness {
-    /// Whether it has the version, the values and the settings of the workload.
-    pub(crate) is_running: bool,
-    /// Whether it has the running version, or a higher one of its range.
-    pub(crate) keeps_version: bool,
-    /// Whether it only has a higher version, and other Targets have got that already.
-    pub(crate) continues_rollout: bool,
-    /// Whether it is what the spec says. A rollout may pick an earlier revision.
-    pub(crate) is_of_spec: bool,
+/// How the content that a Release has for this Target compares with its workload.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Likeness {
+    /// It has the version, the values and the settings of the workload.
+    Equal,
+    /// The same, but its last edit has yet to become content.
+    EqualForNow,
+    Differs,
 }
 
 pub(super) fn unaccepted_of<'a>(

@@ -4,13 +4,10 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use super::takeover::{Found, FoundChart, Mark, Origin};
-use super::{predecessors, provenance};
+use super::{found, predecessors};
 use crate::charts::layout;
-use crate::delivery::hold_reason::HoldReason;
 use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
-use crate::render_task::InstalledRelease;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
 use crate::targets::base::cached::CachedTarget;
@@ -59,9 +56,14 @@ impl HistoryLookUp {
         let highest = own.highest.max(cache.predecessors().last(name));
         // A Target that was created with wrong former names is created again with the right ones. No cluster has its first charts.
         let is_correction = !target.former_names.is_empty() && target.status.get().chart_url.is_none();
+        // A tag that has outlived its artifact was kept on purpose, as for a deleted namespace.
+        let with_artifact = cache
+            .render_artifacts
+            .count(&IndexKey::repository(&name.namespace, &layout::bootstrap_repository(name)));
+        let kept = own.installation.as_ref().filter(|_| with_artifact == 0).map(|it| it.version);
         let own = newest(cache, name, own.installation)
             .filter(|own| !is_correction || *own.chart == *target.bootstrap_name())
-            .map(|own| without_deleted_agent(cache, name, own));
+            .map(|own| if Some(own.version) == kept { own } else { without_deleted_agent(cache, name, own) });
         let installation = own.or_else(|| {
             let mut former =
                 target.former_names.iter().zip(former).rev().filter(|(former, _)| *former != name);
@@ -73,55 +75,10 @@ impl HistoryLookUp {
         Self { address, former_names: target.former_names.clone(), highest, known }
     }
 
-    /// Marks the workloads that have changed since the last chart that `target` knows, or that another management cluster has
-    /// delivered. If the objects come from a backup, all of them were edited before `since`.
-    pub fn mark_later(&mut self, cache: &Cache, target: &CachedTarget, since: Timestamp) {
-        let Some(found) = &mut self.known.installation else { return };
-        let (own, status) = (Self::of_own_tasks(cache, target), target.status.get());
-        // The status also counts charts that were never pushed, and a successor may have used their versions.
-        let is_of_successor = own.as_ref().and_then(|it| it.record.writer.as_ref()).is_some_and(|writer| {
-            found.record.replaced.contains(writer) && found.record.writer != Some(target.writer())
-        });
-        let stored = if is_of_successor { 0 } else { layout::assigned_version(status.bootstrap_version) };
-        let version = own.as_ref().map_or(0, |it| it.version);
-        let is_later =
-            provenance::is_later(found.version, stored.max(version), target.meta.restored.is_some());
-        let chart = match own {
-            _ if is_later => FoundChart::Later,
-            None if status.chart_url.is_none() => FoundChart::OfPredecessor,
-            _ => FoundChart::Known,
-        };
-        let record = found.record.clone();
-        let mark = |entry: &InstalledRelease| {
-            let release = entry.release();
-            let found = Found {
-                chart,
-                origin: Origin::of(cache, target, &record, &release),
-                is_held_elsewhere: is_held_elsewhere_after_restore(cache, &target.meta.name, &release),
-                is_recent: cache.releases.get(&release).is_some_and(|it| it.created >= since.as_second()),
-            };
-            found.mark()
-        };
-        if !is_later && found.releases.iter().all(|it| mark(it).is_none()) {
-            return;
-        }
-        let found = Arc::make_mut(found);
-        let created = Timestamp::from_second(target.created).unwrap_or(since);
-        let since = Timestamp::from_second(since.as_second()).unwrap_or(since);
-        let own = own.map(|it| it.releases).unwrap_or_default();
-        for entry in &mut found.releases {
-            match mark(entry) {
-                _ if own.iter().any(|it| !it.presence().is_dropped() && accounts_for(it, entry)) => {}
-                Some(Mark::LaterThanTarget) => entry.set_ahead_since(since.max(created), false),
-                Some(Mark::RestoredRelease) => entry.set_ahead_since(since, false),
-                Some(Mark::TakenOver) => entry.set_ahead_since(created, true),
-                None => {}
-            }
-        }
-        for record in
-            Arc::make_mut(&mut found.removed).iter_mut().filter(|it| is_later && it.after_version >= version)
-        {
-            record.ahead_since = Some(since.max(created).as_second());
+    /// Marks the entries and the records that `target` has not made itself.
+    pub fn mark_found(&mut self, cache: &Cache, target: &CachedTarget, now: Timestamp) {
+        if let Some(newest) = &mut self.known.installation {
+            found::mark(cache, target, newest, now);
         }
     }
 
@@ -144,21 +101,6 @@ impl HistoryLookUp {
         });
         Installation::of_tasks(&own.collect::<Vec<_>>())
     }
-}
-
-/// Returns whether another Target than `own` holds `release`, because it differs after a restore or a rebuild.
-pub(crate) fn is_held_elsewhere_after_restore(cache: &Cache, own: &ObjectName, release: &ObjectName) -> bool {
-    cache.targets.by(&IndexKey::holds(HoldReason::Restored, release)).any(|it| it.meta.name != *own)
-}
-
-/// Returns whether the `own` entry of a Target shows that its objects know the `found` one.
-fn accounts_for(own: &InstalledRelease, found: &InstalledRelease) -> bool {
-    // The objects that come with an entry from an earlier restore are older than that, too.
-    own.ahead_since().is_none()
-        && own.name == found.name
-        && own.content() == found.content()
-        && own.entry().target_values == found.entry().target_values
-        && own.taken_values() == found.taken_values()
 }
 
 /// Forgets the agent in a chart of a Target that this management cluster has seen deleted. A later revocation has no Target to

@@ -3,20 +3,16 @@
 //! | file | contains |
 //! | --- | --- |
 //! | this one | [`Past`]: what it runs, according to the tasks and to the memory of the actor |
-//! | `provenance` | all signs of a restore or a rebuild, side by side |
-//! | `takeover` | whether the chart of a predecessor comes from another management cluster |
+//! | `found` | whether the Target has found its entries or is outdated, and what ends the hold of a found entry |
+//! | `provenance` | which of its charts the Target has made, and whether it has read the registry |
 //! | `precaution` | when the registry is read without a new chart |
 //! | `history`, `predecessors` | what the registry and deleted Targets say, which the actor remembers |
-//! | `restored`, `restore_labels`, `restores` | restored objects, their labels, and the restores that concern the Target |
 
+pub(super) mod found;
 pub(super) mod history;
 pub(super) mod precaution;
 pub(super) mod predecessors;
 pub(super) mod provenance;
-pub mod restore_labels;
-pub(super) mod restored;
-pub(super) mod restores;
-pub(super) mod takeover;
 
 use std::sync::Arc;
 
@@ -26,6 +22,7 @@ use solar_api::conditions::render_task::JOB_SUCCEEDED;
 use self::provenance::Provenance;
 use crate::render_task::{CachedRenderTask, InstalledRelease, Presence, RemovedRelease};
 use crate::reporting::condition;
+use crate::targets::base::cached::Renewal;
 use crate::targets::base::installation::{Installation, version_of};
 use crate::targets::base::owned::{self, Owned};
 use crate::targets::base::view::View;
@@ -50,14 +47,12 @@ pub(crate) struct Past {
     pending: Vec<Arc<CachedRenderTask>>,
     newest: Option<Arc<CachedRenderTask>>,
     has_chart_url: bool,
-    /// Whether this writer has made the last pushed chart.
-    has_own_push: bool,
     /// Whether this management cluster has seen an earlier Target of this name deleted, and no chart has followed.
     has_deleted_predecessor: bool,
     /// Whether another management cluster has taken over, so that the cluster runs its charts.
     pub(crate) is_replaced: bool,
-    /// The second up to which bindings have come with a rebuild of the management cluster.
-    takeover_time: Option<i64>,
+    /// Whether the registry has a later chart than the Target knows, and `recover` has not run since.
+    pub(crate) is_outdated: bool,
     pub(crate) provenance: Provenance,
 }
 
@@ -83,30 +78,29 @@ impl Past {
             condition::is_true(&task.status.get().conditions, JOB_SUCCEEDED)
                 || signed_url.is_some_and(|url| *url == task.coordinates.chart_url())
         });
-        let past = Self {
-            provenance: Provenance::of(view, &status, owned, installation.as_ref(), version_of_tasks),
+        let provenance = Provenance::of(view, &status, owned, installation.as_ref(), version_of_tasks);
+        let is_replaced = crate::render_artifact::is_replaced(view.cache, view.target);
+        let is_outdated = match provenance.in_registry() {
+            None => view.target.is_outdated,
+            Some(_) => provenance.later_chart() > Some(Renewal::parse(view.target.renewal.as_deref()).after),
+        };
+        Self {
+            provenance,
             installation,
             complete_up_to: complete.max(known.map(|it| it.up_to)).unwrap_or(-1),
-            has_own_push: owned::newest(&pushed).is_some_and(|task| task.is_written_by(view.target)),
             has_deleted_predecessor: view.cache.predecessors().last(view.name()) > 0,
-            is_replaced: crate::render_artifact::is_replaced(view.cache, view.target),
+            is_replaced,
+            is_outdated: is_outdated && !is_replaced,
             pushed: owned::newest(&pushed).cloned(),
             pending,
             newest: owned::newest(owned.bootstraps()).cloned(),
             has_chart_url: status.chart_url.is_some(),
-            takeover_time: status.takeover_time.as_ref().map(|it| it.0.as_second()),
-        };
-        Self { takeover_time: takeover::bound_until(view, &past).or(past.takeover_time), ..past }
+        }
     }
 
-    /// Returns the second up to which bindings have come with a rebuild of the management cluster.
-    pub(crate) fn takeover_time(&self) -> Option<i64> {
-        self.takeover_time
-    }
-
-    /// Returns whether a binding that was `created` in this second has come with such a rebuild.
-    pub(crate) fn is_of_rebuild(&self, created: i64) -> bool {
-        Some(created) <= self.takeover_time
+    /// Returns whether the Target changes nothing until `recover` has run.
+    pub(crate) fn awaits_recovery(&self) -> bool {
+        self.is_replaced || self.is_outdated
     }
 
     /// Returns the joined charts, or `None` if the content of no chart is known.
@@ -203,14 +197,5 @@ impl Past {
     /// Returns the tasks of the charts that were not pushed.
     pub(crate) fn pending_tasks(&self) -> &[Arc<CachedRenderTask>] {
         &self.pending
-    }
-
-    /// Returns whether only an outdated chart has `entry`. The last chart that this Target object has pushed is not outdated, even
-    /// if a later one is waiting.
-    pub(crate) fn is_outdated(&self, entry: &InstalledRelease) -> bool {
-        let own = self.pushed.as_ref().filter(|_| self.has_own_push);
-        let is_pushed =
-            || own.is_some_and(|task| task.installs.iter().any(|it| it.repository == entry.repository));
-        entry.presence().is_dropped() && !is_pushed()
     }
 }

@@ -28,7 +28,8 @@ impl Precaution {
     /// `is_idle`: the Target is not on its way to a chart, where it would look anyway.
     pub(crate) fn of(view: &View<'_>, past: &Past, registry: &CachedRegistry, is_idle: bool) -> Option<Self> {
         let is_new = is_idle && past.is_unexplored() && view.now.as_second() - view.target.created < NEW_FOR;
-        if !is_new && !past.provenance.must_read_registry() {
+        let was_outdated = past.is_outdated && past.provenance.in_registry().is_none();
+        if !is_new && !was_outdated && !past.provenance.must_read_registry() {
             return None;
         }
         let open_release = |entry: &InstalledRelease| {
@@ -39,7 +40,7 @@ impl Precaution {
         let unconfirmed: Vec<_> = past.running().filter_map(open_release).collect();
         let reported = view.cache.reports.get(view.name()).and_then(|it| it.observation.as_ref());
         let is_cluster_ahead = reported.is_some_and(|it| it.version > past.version());
-        (is_new || is_cluster_ahead || !unconfirmed.is_empty()).then(|| Self {
+        (is_new || was_outdated || is_cluster_ahead || !unconfirmed.is_empty()).then(|| Self {
             look_up: TargetStep::LookUpBootstrapHistory {
                 registry: registry.meta.name.clone(),
                 repository: registry.repository(&layout::bootstrap_repository(view.name())).into(),

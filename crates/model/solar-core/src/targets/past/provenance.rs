@@ -1,27 +1,13 @@
-//! Whether this Target object has made its charts itself, or has found them after a restore or a rebuild.
+//! Which charts a Target has made itself, and what its actor has read in the registry.
 //!
-//! That matters because only the object that made a chart has seen which Releases were unbound afterwards. For any other, a
-//! missing binding may just not be restored yet. No single sign shows every kind of restore, so here are all of them:
-//!
-//! | sign | what it shows | answer |
-//! | --- | --- | --- |
-//! | 1. the tasks and the status name another writer | they come from a backup, or `recover` has renewed the writer | [`must_read_registry`](Provenance::must_read_registry), [`is_own`](Provenance::is_own) |
-//! | 2. the registry has a later chart than the tasks | the backup is outdated | [`is_ahead_of_tasks`](Provenance::is_ahead_of_tasks), [`found_version`](Provenance::found_version) |
-//! | 3. the status has a version that the actor has not assigned | a restored task came before the bindings, and was deleted | [`had_earlier_charts`](Provenance::had_earlier_charts) |
-//! | 4. the registry has charts | an earlier Target had this name | [`had_earlier_charts`](Provenance::had_earlier_charts) |
-//! | 5. an entry says `inherited` | an own chart has copied it from a found one | [`has_found`](Provenance::has_found) |
-//! | 6. a record of a removal says `inherited`, or is older than the Target | an earlier Target has removed that workload | [`predates`](Provenance::predates) |
-//! | 7. objects have the label of a restore | a restore has overwritten objects, which keep their uids | [`restores`](Provenance::restores) |
-//! | 8. the registry has a later chart than the tasks and the status | the objects are older than the workloads, even if nothing else shows a restore | [`is_later`], which gives entries and records their `aheadSince` |
-//!
-//! A snapshot of the API server's store only leaves the last sign. So each process reads the registry before its first chart for a Target,
-//! and sometimes as a [precaution](super::precaution).
+//! A snapshot of the API server's store has the same uids and statuses as its original, so only the registry shows a restore. Each
+//! process reads it before its first chart for a Target, and sometimes as a [precaution](super::precaution).
 
 use solar_api as api;
 
-use super::restores::Restores;
+use super::found;
 use crate::charts::layout;
-use crate::render_task::{InstalledRelease, RemovedRelease};
+use crate::render_task::InstalledRelease;
 use crate::targets::base::installation::{Installation, version_of};
 use crate::targets::base::owned::Owned;
 use crate::targets::base::view::View;
@@ -37,7 +23,7 @@ enum Remembered {
     Found(Option<i64>),
 }
 
-/// What the bootstrap tasks in the cache show, for signs 1, 2 and 8.
+/// What the bootstrap tasks in the cache show.
 #[derive(Debug, Default)]
 struct TaskFacts {
     /// The version of the newest chart.
@@ -46,20 +32,16 @@ struct TaskFacts {
     newest_original: Option<i64>,
 }
 
-/// What the Target object shows, for signs 1, 3, 6 and 8.
+/// What the Target object shows.
 #[derive(Debug, Default)]
 struct TargetFacts {
     /// The version in `status.chartURL`, if this writer has pushed it.
     published: Option<i64>,
     /// The version in `status.bootstrapVersion`.
     stored: i64,
-    /// Whether it has the label of a restore.
-    is_labelled: bool,
-    /// When it was created, in seconds since 1970.
-    created: i64,
 }
 
-/// What the actor has done and read since it started, for signs 2, 3, 4 and 8. No backup contains it.
+/// What the actor has done and read since it started. No backup contains it.
 #[derive(Debug, Default)]
 struct ActorFacts {
     remembered: Remembered,
@@ -69,7 +51,7 @@ struct ActorFacts {
     in_registry: Option<i64>,
 }
 
-/// The knowledge about the charts of a Target, by its source. Most signs of a restore are two sources that disagree.
+/// The knowledge about the charts of a Target, by its source.
 #[derive(Debug, Default)]
 pub(crate) struct Provenance {
     /// The version of the newest chart whose content is known, from any source.
@@ -77,13 +59,6 @@ pub(crate) struct Provenance {
     tasks: TaskFacts,
     target: TargetFacts,
     actor: ActorFacts,
-    pub(crate) restores: Restores,
-}
-
-/// Returns whether the chart with the version `found` is later than the objects of a Target, which know of version `own`. A Target
-/// that knows of none is new or comes from git, unless it has the label of a restore.
-pub(super) fn is_later(found: i64, own: i64, is_labelled: bool) -> bool {
-    found > own && (own > 0 || is_labelled)
 }
 
 /// Returns the version in `status.chartURL`, if the `status` says that `writer` has pushed it.
@@ -93,7 +68,7 @@ fn published(status: &api::TargetStatus, writer: &str) -> Option<i64> {
 }
 
 impl Provenance {
-    /// Collects the signs. `installation` is all that is known about earlier charts, and `of_tasks` the newest among the tasks.
+    /// `installation` is all that is known about earlier charts, and `of_tasks` the newest among the tasks.
     pub(super) fn of(
         view: &View<'_>,
         status: &api::TargetStatus,
@@ -102,7 +77,6 @@ impl Provenance {
         of_tasks: Option<i64>,
     ) -> Self {
         let originals = owned.tasks.iter().filter(|task| task.is_written_by(view.target));
-        let entries = installation.map_or(&[][..], |it| &it.releases);
         Self {
             newest: installation.map(|it| it.version),
             tasks: TaskFacts {
@@ -112,8 +86,6 @@ impl Provenance {
             target: TargetFacts {
                 published: published(status, &view.target.writer()),
                 stored: layout::assigned_version(status.bootstrap_version),
-                is_labelled: view.target.meta.restored.is_some(),
-                created: view.target.created,
             },
             actor: ActorFacts {
                 remembered: match &view.memory.known {
@@ -124,7 +96,6 @@ impl Provenance {
                 has_assigned: view.memory.given.is_some(),
                 in_registry: view.memory.history,
             },
-            restores: Restores::of(view, status, entries),
         }
     }
 
@@ -148,13 +119,10 @@ impl Provenance {
             && self.actor.in_registry.is_none()
     }
 
-    /// Returns whether a look-up has found a [later](is_later) chart, and no task follows it yet.
-    pub(crate) fn has_found_later_chart(&self) -> bool {
-        is_later(
-            self.found_version(),
-            self.target.stored.max(self.tasks.newest.unwrap_or_default()),
-            self.target.is_labelled,
-        )
+    /// Returns the version of the chart that a look-up has found, if it is [later](found::is_later), and no task follows it yet.
+    pub(crate) fn later_chart(&self) -> Option<i64> {
+        let known = self.target.stored.max(self.tasks.newest.unwrap_or_default());
+        Some(self.found_version()).filter(|it| found::is_later(*it, known))
     }
 
     /// Returns the highest version in the registry, or `None` until the actor has looked.
@@ -188,19 +156,9 @@ impl Provenance {
             || self.actor.in_registry.is_some_and(|highest| highest > 0)
     }
 
-    /// Returns whether `entry` is as this Target object has found it in the chart of another one.
+    /// Returns whether `entry` is as the Target has found it, or may turn out to be.
     pub(crate) fn has_found(&self, entry: &InstalledRelease) -> bool {
-        !self.is_own() || entry.entry().inherited
-    }
-
-    /// Returns whether the removal of `entry` had begun before this Target object found it.
-    pub(crate) fn has_found_leaving(&self, entry: &InstalledRelease) -> bool {
-        entry.presence().has_begun_removal() && self.has_found(entry)
-    }
-
-    /// Returns whether a removal began under an earlier Target object.
-    pub(crate) fn predates(&self, removal: &RemovedRelease) -> bool {
-        removal.inherited || removal.time.is_some_and(|time| time < self.target.created)
+        !self.is_own() || entry.is_found()
     }
 }
 
@@ -224,18 +182,12 @@ mod tests {
         Provenance {
             newest: find("tasks").max(find("made")).max(find("found")),
             tasks: TaskFacts { newest: find("tasks"), newest_original: find("original") },
-            target: TargetFacts {
-                published: find("published"),
-                stored: find("stored").unwrap_or_default(),
-                is_labelled: words.contains("labelled"),
-                created: 0,
-            },
+            target: TargetFacts { published: find("published"), stored: find("stored").unwrap_or_default() },
             actor: ActorFacts {
                 remembered,
                 has_assigned: words.contains("assigned"),
                 in_registry: find("registry"),
             },
-            ..Provenance::default()
         }
     }
 
@@ -258,7 +210,7 @@ mod tests {
             ("restored tasks, and nothing later", "tasks=3 registry=3 found=3", "earlier found=3"),
             ("restored tasks, and the look-up is forgotten", "tasks=3 registry=3", "earlier"),
             ("an outdated backup", "tasks=3 registry=5 found=5", "ahead later earlier found=5"),
-            ("a backup without tasks", "labelled registry=5 found=5", "ahead later earlier found=5"),
+            ("a backup without tasks", "stored=3 registry=5 found=5", "ahead later earlier found=5"),
             (
                 "a snapshot, which keeps the uids",
                 "tasks=3 original=3 stored=3 found=5",
@@ -275,7 +227,7 @@ mod tests {
                 (it.is_own(), "own"),
                 (it.must_read_registry(), "read"),
                 (it.is_ahead_of_tasks(), "ahead"),
-                (it.has_found_later_chart(), "later"),
+                (it.later_chart().is_some(), "later"),
                 (it.had_earlier_charts(), "earlier"),
                 (it.found_version() > 0, &found),
             ];

@@ -1,18 +1,11 @@
 //! What the status says about Releases that differ from their workloads after a restore or a rebuild.
 
-use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{BootstrapRelease, TargetStatus};
 
 use crate::delivery::hold_reason::HoldReason;
-use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
-use crate::targets::base::held::Cause;
-use crate::targets::base::view::View;
 use crate::targets::bootstrap::chart::Parts;
 use crate::targets::past::Past;
-use crate::targets::wanted::releases::repository;
-use crate::targets::wanted::unaccepted::Treatment;
 
 /// What a Release would install.
 struct Content<'a> {
@@ -21,10 +14,8 @@ struct Content<'a> {
     settings_hash: &'a str,
 }
 
-/// Sets `takeoverTime`, and `running` and `wanted` for each Release that is held with the reason `Restored`.
-pub(crate) fn set(view: &View<'_>, past: &Past, parts: Parts<'_>, status: &mut TargetStatus) {
-    let time = past.takeover_time().filter(|_| lacks_release_of_rebuild(view, past, parts));
-    status.takeover_time = time.and_then(|it| Timestamp::from_second(it).ok()).map(Time);
+/// Sets `running` and `wanted` for each Release that is held with the reason `Restored`.
+pub(crate) fn set(past: &Past, parts: Parts<'_>, status: &mut TargetStatus) {
     for held in status.held.iter_mut().filter(|it| HoldReason::of(it) == HoldReason::Restored) {
         let mut charts = parts.release_charts.charts.iter();
         let Some(chart) = charts.find(|it| it.bound.release.meta.name.to_string() == held.release) else {
@@ -41,20 +32,6 @@ pub(crate) fn set(view: &View<'_>, past: &Past, parts: Parts<'_>, status: &mut T
         let (running, wanted) = describe(entry.as_ref(), &content);
         (held.running, held.wanted) = (Some(running), Some(wanted));
     }
-}
-
-/// Returns whether a Release has come with a rebuild, is not filtered, and has no entry yet.
-fn lacks_release_of_rebuild(view: &View<'_>, past: &Past, Parts { releases, .. }: Parts<'_>) -> bool {
-    let is_lacking = |release: &ObjectName, binding: &ObjectName| {
-        view.cache.release_bindings.get(binding).is_some_and(|it| past.is_of_rebuild(it.created))
-            && past.entry_at(&repository(view, release)).is_none()
-    };
-    let mut others = releases
-        .unaccepted
-        .iter()
-        .filter(|it| !matches!(it.standing, Treatment::GivesWay(_) | Treatment::Held(Cause::NotAccepted, _)));
-    releases.accepted.iter().any(|it| is_lacking(&it.release.meta.name, &it.binding.meta.name))
-        || others.any(|it| is_lacking(&it.release, &it.binding))
 }
 
 /// Returns a few words about `entry`, and about the `content` that would replace it. The two texts always differ.

@@ -157,7 +157,8 @@ impl<'a> Comparison<'a> {
         let failed = status.conditions.iter().find(|it| match &*it.type_ {
             registry_resolved::TYPE => it.status != Status::True.as_str(),
             bootstrap_ready::TYPE => {
-                it.reason == bootstrap_ready::REPLACED || it.reason == bootstrap_ready::FAILED && !has_pushed
+                bootstrap_ready::AWAIT_RECOVERY.contains(&&*it.reason)
+                    || it.reason == bootstrap_ready::FAILED && !has_pushed
             }
             _ => false,
         });

@@ -52,7 +52,7 @@ pub(crate) fn of(
     let wanted = bootstrap_chart.wanted();
     let given = wanted.filter(|bootstrap| bootstrap.is_given()).map(|bootstrap| bootstrap.version);
     // Until a task has the holds for a later chart, only the low version in the status shows the restore to the next process.
-    let given = given.filter(|_| !past.provenance.has_found_later_chart());
+    let given = given.filter(|_| past.provenance.later_chart().is_none());
     // Clusters may already run the chart of a task that is not needed any more. So its version must be in the status before
     // the task is deleted.
     if let Some(newest) = given.max(version::newest_task(owned)) {
@@ -80,7 +80,8 @@ pub fn has_current_chart(status: &api::TargetStatus) -> bool {
     ready.status == Status::True.as_str()
         || is_pushed
             && !status.held.is_empty()
-            && ![ready::SUSPENDED, bootstrap_ready::REPLACED].contains(&&*ready.reason)
+            && ready.reason != ready::SUSPENDED
+            && !bootstrap_ready::AWAIT_RECOVERY.contains(&&*ready.reason)
 }
 
 /// Returns whether `BootstrapReady` in a stored status only repeats why one workload cannot leave. The charts go on then.
@@ -135,7 +136,6 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
         && stored.held == status.held
         && stored.edited == status.edited
         && stored.leaving == status.leaving
-        && stored.takeover_time == status.takeover_time
         && stored.had_reported == status.had_reported
         && stored.certificates == status.certificates;
     let mut later = steps.iter().skip(at + 1);
@@ -145,12 +145,22 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
     (is_progress && !is_needed).then_some(at)
 }
 
-/// Returns the status of a Target that another management cluster has taken over.
-pub(crate) fn replaced(view: &View<'_>) -> api::TargetStatus {
+/// Why a Target that another management cluster has taken over changes nothing.
+const REPLACED: &str = "Another management cluster is in charge of this cluster, so this Target pushes and deletes nothing. Use that \
+                        one, or run `solar-controller recover` here to take the fleet back";
+/// Why an outdated Target changes nothing.
+pub(crate) const OUTDATED: &str = "The registry has a later chart than this Target knows, as after a restore, so it changes nothing. \
+                                   Apply git, and then run `solar-controller recover`";
+
+/// Returns the status of a Target that is replaced or outdated.
+pub(crate) fn awaiting_recovery(view: &View<'_>, past: &Past) -> api::TargetStatus {
     let mut status = view.target.status.get();
-    let message = "Another management cluster is in charge of this cluster, so this Target pushes and deletes nothing. Use that \
-                   one, or run `solar-controller recover` here to take the fleet back";
-    let stopped = |type_| Wanted::no(type_, bootstrap_ready::REPLACED, message);
+    let (reason, message) = if past.is_replaced {
+        (bootstrap_ready::REPLACED, REPLACED)
+    } else {
+        (bootstrap_ready::OUTDATED, OUTDATED)
+    };
+    let stopped = |type_| Wanted::no(type_, reason, message);
     condition::set(
         &mut status.conditions,
         &stopped(bootstrap_ready::TYPE),
@@ -170,9 +180,9 @@ pub(crate) fn suspended(
     announcement: Option<&BootstrapState>,
 ) -> api::TargetStatus {
     let mut status = view.target.status.get();
-    status
-        .conditions
-        .retain(|it| it.type_ != bootstrap_ready::TYPE || it.reason != bootstrap_ready::REPLACED);
+    status.conditions.retain(|it| {
+        it.type_ != bootstrap_ready::TYPE || !bootstrap_ready::AWAIT_RECOVERY.contains(&&*it.reason)
+    });
     let is_news = |task: &&Arc<CachedRenderTask>| {
         task.bootstrap
             .as_ref()

@@ -55,11 +55,6 @@ impl Versions {
         self.later = Some((version, registry));
     }
 
-    /// Returns whether this process has made a chart for the Target.
-    pub fn has_assigned(&self) -> bool {
-        self.given.is_some()
-    }
-
     /// Notes the bootstrap version that is about to be created.
     pub fn assign_version(&mut self, version: AssignedVersion) {
         self.given = Some(version);
@@ -87,7 +82,7 @@ impl Versions {
         let failures = self.failed_lookup.as_ref().map_or(0, |failed| failed.failures);
         match result {
             Some(Ok(HistoryLookUp { address, former_names, highest, mut known })) => {
-                // Only the first look-up of a chart can tell what a restore has lost, and when.
+                // Only the first look-up of a chart knows which acceptances came before it.
                 let is_same_place = self.history.as_ref().is_some_and(|it| it.address == address);
                 let version = |it: &Known| it.installation.as_ref().map(|it| it.version);
                 if let Some((first, _)) = self

@@ -12,7 +12,6 @@ use crate::delivery::Baseline;
 use crate::discovery::{self, Range};
 use crate::naming::object::ObjectName;
 use crate::release::CachedRelease;
-use crate::release::changes::{self, Changes};
 use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::rollout::{self, blame};
 use crate::store::table::IndexKey;
@@ -43,17 +42,14 @@ pub(super) fn entry<'a>(
     })
 }
 
-/// Returns what the Target has to tell `release`, for which it has `picked` this revision.
+/// Returns what the Target has to tell `release`, whose workload has this `entry`, and for which it has `picked` this revision.
 pub(crate) fn of(
     view: &View<'_>,
-    past: &Past,
     release: &CachedRelease,
+    entry: Option<&InstalledRelease>,
     picked: Option<&ObjectName>,
 ) -> Baseline {
-    let state = release.rollout.as_ref().and_then(|rollout| rollout.state.as_ref());
-    let Some((state, entry)) = state.and_then(|state| Some((state, entry(view, past, release)?))) else {
-        return Baseline::default();
-    };
+    let Some((state, entry)) = release.rollout_state().zip(entry) else { return Baseline::default() };
     let name = &release.meta.name;
     let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
     let created = |id: &str| rollout::find(view.cache, &rollout::name(name, id)).map(|it| it.created);
@@ -69,22 +65,12 @@ pub(crate) fn of(
         && picked.is_some_and(|picked| rollout::id_in(&picked.name) == state.revision);
     let mut known = state.withdrawn_versions.clone();
     blame::merge(&mut known, &withdrawn_in(entry, name));
-    let is_edited_since = |restored: i64| {
-        let changes = Changes::from(changes::of(view.cache, release, view.now));
-        changes.is_decided_since(restored) || changes.creation >= Some(restored)
-    };
-    // Once git is applied again, the Release knows the revision of its spec, but none between that and the backup.
-    // A range finds that revision by itself.
-    let is_overtaken = || {
-        let open = rollout::find(view.cache, &rollout::name(name, &state.revision));
-        open.and_then(|it| Some(format!("{}:{}", it.version.chart, it.chosen.as_deref()?)))
-            .is_some_and(|it| is_behind(entry, &it))
-    };
+    // The Release knows the revision of its spec, but none between that and the backup.
     let has_lost_revision = state.phase == RolloutPhase::Staged
+        && entry.is_found()
+        && !view.target.suspended
         && id.is_some()
-        && !is_own()
-        && !entry.is_taken_over()
-        && entry.ahead_since().is_some_and(|restored| is_edited_since(restored) || is_overtaken());
+        && !is_own();
     Baseline {
         outdated: Some(state.stable.clone()).filter(|stable| has_lost_revision && !stable.is_empty()),
         awaits_stages: state.unproven && !has_batch && (!is_own() || would_skip_stages()),
@@ -139,14 +125,6 @@ fn chosen(bound: &BoundRelease) -> Option<(&str, &str)> {
 /// Returns `chart` for the entry of `bound`.
 pub(crate) fn chart(bound: &BoundRelease) -> Option<String> {
     chosen(bound).map(|(name, version)| format!("{name}:{version}"))
-}
-
-/// Returns whether `entry` has a lower version of the same [`chart`].
-pub(crate) fn is_behind(entry: &InstalledRelease, chart: &str) -> bool {
-    let own = entry.chart().unwrap_or_default();
-    own.split_once(':').zip(chart.split_once(':')).is_some_and(|((name, version), (other, later))| {
-        name == other && discovery::version(version) < discovery::version(later)
-    })
 }
 
 /// Returns why `bound` must not be installed, or replace the entry `last`. Its Release may be new or restored, and know less

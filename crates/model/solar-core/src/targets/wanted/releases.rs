@@ -59,8 +59,7 @@ impl BoundRelease {
 
     /// Returns whether an edit of the Target waits for its turn. After a restore or a rebuild, it waits for a person instead.
     pub(crate) fn awaits_turn(&self, view: &View<'_>, past: &Past) -> bool {
-        self.input.is_edited()
-            && continued(view, past, &self.release).is_none_or(|it| it.ahead_since().is_none())
+        self.input.is_edited() && continued(view, past, &self.release).is_none_or(|it| !it.is_found())
     }
 
     /// Returns `hasSelector` for its entry. The binding outlives a removed selector for a moment.
@@ -331,22 +330,25 @@ fn pick(
 ) -> Result<Arc<CachedRevision>, Lack> {
     let release = &bound.meta.name;
     let path = repository(view, release);
-    let has = past.entry_at(&path).and_then(|it| it.revision.as_deref());
+    let (own, entry) = (past.entry_at(&path), baseline::entry(view, past, bound));
+    let has = own.and_then(|it| it.revision.as_deref());
     let name = of.pick(view.cache, release, view.target, has, view.now);
-    let (finding, settled_at) = finding::of(view, past, bound, binding);
-    let mut baseline = Baseline { finding, settled_at, ..baseline::of(view, past, bound, name.as_ref()) };
-    baseline.awaits_stages |= finding::refutes_stable(view, past, bound, binding);
+    let (finding, settled_at) = finding::of(view, past, (bound, binding), entry);
+    let baseline = Baseline { finding, settled_at, ..baseline::of(view, bound, entry, name.as_ref()) };
     let awaits_stages = baseline.awaits_stages;
     // The backup, or git, lacks the revision that the Target keeps until its batch.
-    let is_taken_over = past.entry_at(&path).is_some_and(InstalledRelease::is_taken_over);
-    let keeps_lost_revision = (baseline.outdated.is_some() || is_taken_over) && name.as_ref() == has;
+    let keeps_lost_revision =
+        own.is_some_and(|it| it.is_found() || it.is_taken_over()) && name.as_ref() == has;
     if baseline != Baseline::default() {
         baselines.insert(release.clone(), baseline);
     }
-    // People must see all differences after a rebuild, also in later stages. The rules hold this revision unless it runs already.
-    let open = of.state.as_ref().filter(|_| finding == Finding::Undecided);
-    if let Some(open) = open.and_then(|it| rollout::find(view.cache, &rollout::name(release, &it.revision))) {
-        return Ok(open.clone());
+    // People must see all differences, also in later stages. The rules hold this revision unless it runs already.
+    let compared = of.state.as_ref().filter(|_| finding == Finding::Undecided).and_then(|state| {
+        let id = rollout::withdrawal(state, &state.revision).map_or(&state.revision, |_| &state.stable);
+        rollout::find(view.cache, &rollout::name(release, id))
+    });
+    if let Some(compared) = compared {
+        return Ok(compared.clone());
     }
     // In a first installation, the revision of an earlier Release of this name may be all that the Target has.
     let is_first = of.state.as_ref().is_some_and(|state| state.stable.is_empty());

@@ -150,7 +150,7 @@ pub(super) fn take(
         (!has.has_content_of(&picked)).then(|| Input::now(view, checks, (release, &has.content), Some(last)));
     let is_withdrawn = rollout::withdrawal(state, has.id()).is_some();
     // After a restore, the stable revision of the backup is no goal that a person has chosen.
-    let returns = is_withdrawn || state.phase == RolloutPhase::AtOnce && last.ahead_since().is_none();
+    let returns = is_withdrawn || state.phase == RolloutPhase::AtOnce && !last.is_found();
     let left = records.left(&picked).filter(|_| returns);
     let order = match left {
         _ if picked.id() == state.revision

@@ -64,8 +64,7 @@ fn a_record_says_how_its_workload_has_left() {
     check_with(
         |next, _| {
             let record = next.removed.last().unwrap();
-            let flags =
-                [(record.confirmed, " confirmed"), (record.inherited, " inherited"), (record.keep, " keep")];
+            let flags = [(record.confirmed, " confirmed"), (record.keep, " keep")];
             let flags: String =
                 flags.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)).collect();
             format!(
@@ -80,7 +79,7 @@ fn a_record_says_how_its_workload_has_left() {
             ("runs db; confirmed db version=5", "db/chart/app/apps/app after 5 confirmed, 0 unconfirmed"),
             (
                 "runs db keep step=HandOver@2; target edge found seen=3",
-                "db/chart/app/apps/app after 3 inherited keep, 1 unconfirmed",
+                "db/chart/app/apps/app after 3 keep, 1 unconfirmed",
             ),
             // Only the cluster knows this workload.
             ("confirmed db", "db/chart/app/apps/app after 3 confirmed, 0 unconfirmed"),
@@ -150,20 +149,6 @@ fn a_target_only_gets_its_first_chart_for_a_reason() {
 }
 
 #[test]
-fn a_target_is_settled_if_it_makes_charts_and_no_removal_waits() {
-    check_with(
-        |next, _| next.is_settled.to_string(),
-        &[
-            ("accepts db; lacks web", "true"),
-            ("target edge no-registry", "false"),
-            ("target edge suspended", "false"),
-            ("accepts db chart=rendering", "false"),
-            ("runs db", "false"),
-        ],
-    );
-}
-
-#[test]
 fn the_result_lists_what_is_absent_kept_and_delayed() {
     check_with(
         |next, _| {
@@ -219,10 +204,7 @@ fn a_message_names_the_cause_and_the_remedy() {
             "runs db; loses db to=sql",
             "It gives way to Release fleet/sql, but that is held. Correct that Release, or unbind it".into(),
         ),
-        (
-            "runs db; restore fleet",
-            "after a restore or a rebuild (a restore in fleet is not over). To keep it".into(),
-        ),
+        ("runs db found=a", "after a restore or a rebuild. To keep it, apply git".into()),
         ("runs db limit=2; waited db removal=120", "Release fleet/db is being removed".into()),
         ("removed db; target edge found", "Release fleet/db was removed within the last hour".into()),
         (

@@ -7,12 +7,10 @@ use solar_api::{BootstrapRelease, RolloutStatus};
 
 use super::scene::{DIGEST, KIND, NOW, Scene, Statement, parse, release_name};
 use crate::naming::object::ObjectName;
-use crate::release::changes::Changes;
 use crate::render_task::InstalledRelease;
 use crate::target_report::Observation;
 use crate::targets::base::confirm::StillBound;
 use crate::targets::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
-use crate::targets::past::Past;
 
 pub(super) struct FakeFleet<'a> {
     scene: &'a Scene<'a>,
@@ -94,26 +92,12 @@ impl Fleet for FakeFleet<'_> {
         })
     }
 
-    fn changes(&self, release: &ObjectName) -> Changes {
-        let time = |part| Some(NOW - self.scene.about("change", release)?.number(part)?);
-        Changes {
-            creation: time("creation"),
-            content: time("content"),
-            version: time("version"),
-            acceptance: time("acceptance"),
-        }
+    fn is_accepted(&self, release: &ObjectName, mark: &str) -> bool {
+        self.scene.about("release", release).and_then(|it| it.get("acceptance")).is_some_and(|it| it != mark)
     }
 
     fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {
         self.says(release, "restored-elsewhere")
-    }
-
-    fn is_late_arrival(&self, _: &Past, release: &ObjectName, _: i64) -> bool {
-        self.says(release, "late")
-    }
-
-    fn unique_name(&self, release: &ObjectName) -> Option<String> {
-        Some(self.scene.about("release", release).map_or(&*release.name, Statement::unique_name).to_owned())
     }
 
     fn exclude_each_other(&self, one: &ObjectName, other: &ObjectName) -> bool {

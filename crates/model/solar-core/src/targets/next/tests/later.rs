@@ -1,53 +1,50 @@
-//! Workloads that are ahead of their Releases. The restore or the rebuild was 100 seconds ago.
+//! Entries and records that the Target has found while their Release had the acceptance `a`.
 
 use super::check;
 
 #[test]
-fn only_a_match_or_a_later_decision_ends_the_hold() {
-    const HELD: &str = "last:db+ahead db:Restored";
-    const FREE: &str = "new:db";
+fn only_a_match_or_a_new_acceptance_ends_the_hold() {
+    const HELD: &str = "last:db+found+taken db:Restored";
     for (words, expected) in [
-        ("accepts db", FREE),
+        ("accepts db", "new:db+taken"),
         ("accepts db changed", HELD),
-        ("accepts db changed; change db content=101 version=101 acceptance=101", HELD),
-        ("accepts db changed other-version; change db acceptance=100", FREE),
-        ("accepts db changed other-version; change db creation=5", FREE),
-        ("accepts db changed; change db content=5", FREE),
-        // An edit of a value would take the version back with it.
-        ("accepts db changed other-version; change db content=5", HELD),
-        ("accepts db changed other-version; change db content=5 version=5", FREE),
-        // With a range, git has nothing to apply.
-        ("accepts db changed other-version continues", FREE),
-        ("accepts db changed other-version continues not-of-spec", HELD),
-        // Its ComponentVersion has changed, but the values are those of the backup.
-        ("accepts db changed other-version; change db version=5", HELD),
-        // Until its batch, the Target would get the stable revision of the backup.
-        ("accepts db changed not-of-spec; change db content=5 version=5", HELD),
-        ("accepts db not-of-spec", "new:db+ahead"),
-        ("accepts db changed obstacle", "last:db+ahead db:HeldBack"),
+        ("accepts db changed; release db acceptance=a", HELD),
+        ("accepts db changed; release db acceptance=b", "new:db"),
+        // The last edit has not become a revision yet.
+        ("accepts db not-of-spec", "new:db+found+taken"),
+        ("accepts db not-of-spec; release db acceptance=b", "new:db+taken"),
+        ("accepts db changed obstacle", "last:db+found+taken db:HeldBack"),
+        ("lacks db", "last:db+found+taken db:Missing"),
     ] {
-        check(&[(&format!("runs db ahead=100; {words}"), expected)]);
+        check(&[(&format!("runs db found=a taken-over; {words}"), expected)]);
     }
 }
 
 #[test]
 fn the_other_releases_of_the_target_go_on() {
     check(&[(
-        "runs db ahead=100; runs web; accepts db changed; accepts web changed",
-        "last:db+ahead new:web db:Restored",
+        "runs db found=a; runs web; accepts db changed; accepts web changed",
+        "last:db+found new:web db:Restored",
     )]);
 }
 
 #[test]
-fn a_workload_that_was_removed_after_the_backup_does_not_return_by_itself() {
+fn a_release_without_an_entry_is_new_unless_the_found_chart_records_its_removal() {
+    const HELD: &str = "new:web db:Restored";
+    const NEW: &str = "new:db new:web";
     for (words, expected) in [
-        ("accepts db", "new:web db:Restored"),
-        ("accepts db; runs db dropped", "new:web db:Restored"),
-        ("accepts db bound-now", "new:db new:web"),
-        ("accepts db; change db content=5", "new:db new:web"),
-        ("accepts db; change db acceptance=5", "new:db new:web"),
+        ("accepts db", NEW),
+        ("accepts db; removed db", NEW),
+        ("accepts db; removed db found=a", HELD),
+        ("accepts db bound-now; removed db found=a", HELD),
+        ("accepts db; removed renamed as=db found=a", HELD),
+        ("accepts db; removed db found=a; release db acceptance=a", HELD),
+        ("accepts db; removed db found=a; release db acceptance=b", NEW),
+        // The task of the backup still has the entry.
+        ("accepts db; removed db found=a; runs db dropped", HELD),
+        ("lacks db; removed db found=a; runs db dropped", "new:web db:Missing"),
     ] {
-        check(&[(&format!("removed db age=200 ahead=100; runs web; accepts web; {words}"), expected)]);
+        check(&[(&format!("runs web; accepts web; {words}"), expected)]);
     }
 }
 
@@ -60,38 +57,16 @@ fn a_target_that_joins_waits_for_the_others() {
 }
 
 #[test]
-fn after_a_rebuild_neither_a_new_release_nor_other_targets_end_the_hold() {
-    const HELD: &str = "last:db+ahead+taken db:Restored";
-    for (words, expected) in [
-        ("accepts db", "new:db+taken"),
-        ("accepts db compared", "new:db+taken"),
-        ("accepts db not-of-spec", "new:db+ahead+taken"),
-        ("accepts db changed", HELD),
-        ("accepts db changed; change db creation=5", HELD),
-        ("accepts db changed other-version continues", HELD),
-        ("accepts db changed; change db content=101 acceptance=101", HELD),
-        ("accepts db changed other-version; change db version=5", HELD),
-        ("accepts db changed other-version; change db content=5", "new:db"),
-        ("accepts db changed; change db acceptance=5", "new:db"),
-        // The edit has not become a revision yet.
-        ("accepts db changed not-of-spec; change db content=5", HELD),
-        // No batch has brought this revision.
-        ("accepts db changed compared; change db acceptance=5", HELD),
+fn holds_that_were_stored_without_found_stay_until_an_acceptance() {
+    for (words, held) in [
+        ("runs db ahead", "last:db+found db:Restored"),
+        ("runs db inherited", "last:db+found db:Restored"),
+        ("removed db ahead", "db:Restored"),
+        ("stopped db restored", "db:Restored"),
     ] {
-        check(&[(&format!("runs db ahead=100 taken-over; {words}"), expected)]);
-    }
-}
-
-#[test]
-fn a_release_that_the_chart_of_the_earlier_management_cluster_lacks_is_held_too() {
-    for (words, expected) in [
-        ("accepts db; change db creation=5", "new:web db:Restored"),
-        ("accepts db bound-now; release db late", "new:web db:Restored"),
-        ("accepts db bound-now; release db late; change db acceptance=5", "new:db new:web"),
-        ("accepts db bound-now", "new:db new:web"),
-        ("accepts db; change db content=5", "new:db new:web"),
-        ("accepts db; change db acceptance=5", "new:db new:web"),
-    ] {
-        check(&[(&format!("target edge took-over; runs web; accepts web; {words}"), expected)]);
+        check(&[
+            (&format!("{words}; accepts db changed"), held),
+            (&format!("{words}; accepts db changed; release db acceptance=a"), "new:db"),
+        ]);
     }
 }

@@ -3,7 +3,7 @@
 //! | in a result | meaning |
 //! | --- | --- |
 //! | `new:db` | the workload gets a new entry |
-//! | `last:db` | its last entry is copied. `+inherited`, `+ahead`, `+taken`, `+pending` and a step of its removal, such as `+HandOver@3`, may follow |
+//! | `last:db` | its last entry is copied. `+found`, `+taken`, `+pending` and a step of its removal, such as `+HandOver@3`, may follow |
 //! | `gone:db` | it is dropped with a record |
 //! | `db:Delay` | an item of `status.held`, with its cause |
 //! | `wait:Charts` | the whole Target waits |
@@ -26,11 +26,8 @@ fn decisions(next: &NextChart, _: &Timers) -> String {
     let mut words = Vec::new();
     for (name, entry) in &next.entries {
         let mut word = format!("{}:{name}", if next.carried.contains(name) { "last" } else { "new" });
-        if entry.inherited {
-            word += "+inherited";
-        }
-        if entry.ahead_since.is_some() {
-            word += "+ahead";
+        if crate::render_task::InstalledRelease::of(name, entry).is_found() {
+            word += "+found";
         }
         if entry.taken_over {
             word += "+taken";

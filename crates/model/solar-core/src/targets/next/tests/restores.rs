@@ -4,135 +4,37 @@ use super::check;
 
 #[test]
 fn a_workload_that_this_target_has_not_seen_unbound_needs_a_confirmation() {
-    const STAYS: &str = "last:db+inherited db:UnbindingNotSeen";
+    const STAYS: &str = "last:db+found db:UnbindingNotSeen";
     for (words, expected) in [
-        ("runs db; target edge found", "last:db+inherited db:UnbindingNotSeen wait:Bindings"),
-        ("runs db; target edge found rebuilt", STAYS),
-        ("runs db; target edge found; accepts web", "last:db+inherited new:web db:UnbindingNotSeen"),
-        ("runs db; target edge found; confirmed db", "gone:db"),
-        ("runs db inherited", STAYS),
-        ("runs db; restore fleet", STAYS),
-        ("runs db; restore fleet over", "gone:db"),
-        ("runs team/db; restore fleet", STAYS),
-        ("runs team/db; restore team", STAYS),
-        ("runs db; restore team", "gone:db"),
-        (
-            "runs db; restore team; loses db to=new; accepts new",
-            "last:db+inherited new:new db:UnbindingNotSeen",
-        ),
+        ("runs db", "gone:db"),
+        ("runs db found=a", STAYS),
+        ("runs db found=a; release db acceptance=b", STAYS),
+        ("runs db found=a; confirmed db", "gone:db"),
+        ("runs db found=a; loses db to=new; accepts new", "last:db+found new:new db:UnbindingNotSeen"),
+        ("runs db found=a; target edge found rebuilt", STAYS),
+        // The look-up has yet to mark it.
+        ("runs db; target edge found", "last:db db:UnbindingNotSeen wait:Bindings"),
+        ("runs db found=a keep step=HandOver@2", "last:db+found+HandOver@2"),
     ] {
         check(&[(&format!("waited db removal=120; {words}"), expected)]);
     }
 }
 
 #[test]
-fn a_removal_that_had_begun_goes_on_and_remembers_the_restore() {
-    check(&[
-        ("runs db keep step=HandOver@2; target edge found", "last:db+inherited+HandOver@2"),
-        ("runs db keep step=HandOver@2; restore fleet", "last:db+HandOver@2"),
-        (
-            "runs db keep step=HandOver@2 inherited; dangling fleet",
-            "last:db+inherited+HandOver@2 db:MaybeBound",
-        ),
-        ("runs db keep step=HandOver@2 inherited; lacks db", "last:db+inherited+HandOver@2 db:Missing"),
-    ]);
-}
-
-#[test]
-fn a_winner_that_was_removed_before_the_restore_displaces_nothing_by_itself() {
-    const STAYS: &str = "last:db+inherited new:old db:UnbindingNotSeen";
-    const GOES: &str = "new:old gone:db";
-    for (words, expected) in [
-        ("", GOES),
-        ("removed old age=50000", GOES),
-        ("removed old age=50001", STAYS),
-        ("removed old inherited", STAYS),
-        ("removed other inherited", GOES),
-        ("removed old as=other inherited", STAYS),
-        ("removed renamed as=old inherited", STAYS),
-        ("removed old inherited; runs old", GOES),
-        ("removed old inherited; runs old dropped", STAYS),
-        ("removed old inherited; runs old dropped; pushed old", GOES),
-        ("removed old inherited; runs old dropped; pushed old restored", STAYS),
-        ("runs old inherited", STAYS),
-        ("runs renamed as=old inherited step=HandOver@2", STAYS),
-        ("runs renamed as=old inherited", GOES),
-    ] {
-        check(&[(
-            &format!("runs db; waited db removal=120; loses db to=old; accepts old bound-now; {words}"),
-            expected,
-        )]);
-    }
-}
-
-#[test]
-fn an_entry_stays_inherited_until_its_release_and_its_rivals_are_settled() {
-    check(&[
-        ("runs db inherited; accepts db", "new:db"),
-        (
-            "runs db inherited; accepts db; lacks old; release old displaces=db",
-            "new:db+inherited old:Missing",
-        ),
-        ("runs db inherited; accepts db; lacks old", "new:db old:Missing"),
-        ("runs db; accepts db; lacks old; release old displaces=db", "new:db old:Missing"),
-        ("runs db inherited; lacks db", "last:db db:Missing"),
-        ("runs db inherited; lacks db; release db gone", "last:db+inherited db:Missing"),
-        ("runs db; lacks db; release db gone", "last:db db:Missing"),
-        (
-            "runs db inherited; lacks db; lacks old; release old displaces=db",
-            "last:db+inherited db:Missing old:Missing",
-        ),
-    ]);
-}
-
-#[test]
-fn the_entry_of_an_outdated_chart_does_not_install_a_rival_again() {
-    const DB: &str = "last:db+inherited";
-    for (words, expected) in [
-        ("accepts old; release old displaces=db", format!("{DB} old:Waits db:UnbindingNotSeen")),
-        ("lacks old; release old displaces=db", format!("{DB} old:Missing db:UnbindingNotSeen")),
-        ("lacks old", format!("{DB} last:old old:Missing db:UnbindingNotSeen")),
-        (
-            "lacks old; release old displaces=db; pushed old",
-            format!("{DB} last:old old:Missing db:UnbindingNotSeen"),
-        ),
-        (
-            "runs web needs=old dropped; lacks old; lacks web; release old displaces=db",
-            format!("{DB} old:Missing web:Missing db:UnbindingNotSeen"),
-        ),
-    ] {
-        check(&[(&format!("runs db inherited; runs old dropped; {words}"), &expected)]);
-    }
+fn a_winner_that_was_removed_after_the_backup_displaces_nothing() {
     check(&[(
-        "runs db; runs old dropped; lacks old; release old displaces=db",
-        "last:db last:old old:Missing db:Delay",
+        "runs db; waited db removal=120; loses db to=old; accepts old; removed old found=a",
+        "last:db old:Restored db:Needed",
     )]);
 }
 
 #[test]
-fn the_entry_from_before_a_rename_does_not_replace_a_workload_that_is_removed() {
-    const COPIED: &str = "last:db old:Missing";
+fn a_selector_may_match_a_found_workload_whose_release_is_missing() {
     for (words, expected) in [
-        ("removed new as=db", "old:Missing"),
-        ("removed old as=db", COPIED),
-        ("removed new as=db; removed old as=db", COPIED),
-        ("removed new as=db; pushed old", COPIED),
+        ("release old selector", "last:db+found old:Waits db:UnbindingNotSeen"),
+        ("release old", "last:db+found new:old db:UnbindingNotSeen"),
     ] {
-        check(&[(&format!("runs old as=db dropped; lacks old nameless; {words}"), expected)]);
-    }
-}
-
-#[test]
-fn a_selector_from_a_backup_may_match_a_release_that_is_missing() {
-    const WAITS: &str = "last:db+inherited old:Waits db:UnbindingNotSeen";
-    const STARTS: &str = "last:db+inherited new:old db:UnbindingNotSeen";
-    for (words, expected) in [
-        ("release old selector; restore fleet over", WAITS),
-        ("release old selector; removed old inherited", WAITS),
-        ("release old selector", STARTS),
-        ("restore fleet over", STARTS),
-    ] {
-        check(&[(&format!("runs db inherited; release db gone; accepts old; {words}"), expected)]);
+        check(&[(&format!("runs db found=a; release db gone; accepts old; {words}"), expected)]);
     }
 }
 
@@ -141,13 +43,10 @@ fn a_succession_only_waits_for_a_workload_that_it_would_displace_after_a_restore
     let succession = "runs old as=web; accepts new as=web bound-now; release new displaces=db";
     check(&[
         (&format!("{succession}; runs db"), "last:db new:web db:Delay"),
+        (&format!("{succession}; runs db found=a"), "last:db+found last:web new:Waits db:UnbindingNotSeen"),
         (
-            &format!("{succession}; runs db inherited"),
-            "last:db+inherited last:web new:Waits db:UnbindingNotSeen",
-        ),
-        (
-            "runs new; accepts new; release new displaces=db; runs db inherited",
-            "last:db+inherited new:new db:UnbindingNotSeen",
+            "runs new; accepts new; release new displaces=db; runs db found=a",
+            "last:db+found new:new db:UnbindingNotSeen",
         ),
     ]);
 }
@@ -164,16 +63,16 @@ fn a_target_that_may_have_a_cluster_waits_for_its_bindings() {
         ("target edge unknown unpublished rebuilt; accepts db; waited edge bindings=120", "new:db"),
         ("target edge unpublished rebuilt; pushed db; runs db; accepts db", "new:db"),
         (
-            "target edge found unpublished; runs db; accepts web",
-            "last:db+inherited new:web db:UnbindingNotSeen wait:Bindings",
+            "target edge found unpublished; runs db found=a; accepts web",
+            "last:db+found new:web db:UnbindingNotSeen wait:Bindings",
         ),
         ("target edge found unpublished; runs db; accepts db", "new:db"),
         (
-            "target edge unpublished; runs db inherited; accepts web",
-            "last:db+inherited new:web db:UnbindingNotSeen",
+            "target edge unpublished; runs db found=a; accepts web",
+            "last:db+found new:web db:UnbindingNotSeen",
         ),
         ("target edge found", ""),
-        ("target edge found; runs db; lacks web", "last:db+inherited web:Missing db:UnbindingNotSeen"),
+        ("target edge found; runs db found=a; lacks web", "last:db+found web:Missing db:UnbindingNotSeen"),
     ]);
 }
 

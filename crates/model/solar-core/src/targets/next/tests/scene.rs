@@ -5,21 +5,20 @@
 //!
 //! | statement | options |
 //! | --- | --- |
-//! | `runs db`: an entry | `dropped`, `step=HandOver@2`, `needs=a,b`, `after=a`, `inherited`, `keep`, `kinds`, `all-kinds`, `pending`, `limit=2`, `rev=r1`, `value=KEY`, `label=KEY`, `identity=NAME`, `incomplete`, `ahead=AGE` (of the restore or the rebuild), `taken-over` |
-//! | `removed db`: a record | `age=SECONDS`, `version=2`, `inherited`, `keep`, `confirmed`, `ahead=AGE` |
+//! | `runs db`: an entry | `dropped`, `step=HandOver@2`, `needs=a,b`, `after=a`, `keep`, `kinds`, `all-kinds`, `pending`, `limit=2`, `rev=r1`, `value=KEY`, `label=KEY`, `identity=NAME`, `incomplete`, `found=ACCEPTANCE`, `taken-over`, and the stored marks `inherited` and `ahead` |
+//! | `removed db`: a record | `age=SECONDS`, `version=2`, `keep`, `confirmed`, `found=ACCEPTANCE`, `ahead` |
 //! | `pushed a,b`: the task of version 2 | `removed=db`, `restored` |
-//! | `accepts db` | `changed`, `fresh` (continues no entry), `chart=STATE`, `obstacle`, `needs=a,b`, `rev=r2`, `value=KEY`, `lacking`, `unread`, `probation`, `limited`, `check=open`, `check=failed`, `bound-now`, `edited`, `accepted=AGE`, `identity=NAME`, `other-version`, `not-of-spec`, `continues` (a rollout), `compared` |
+//! | `accepts db` | `changed`, `fresh` (continues no entry), `chart=STATE`, `obstacle`, `needs=a,b`, `rev=r2`, `value=KEY`, `lacking`, `unread`, `probation`, `limited`, `check=open`, `check=failed`, `bound-now`, `edited`, `accepted=AGE`, `identity=NAME`, `not-of-spec` |
 //! | `lacks db`, `filters db`, `awaits db`, `unreached db`: not accepted | `nameless` |
 //! | `loses db`: it gives way | `to=RELEASE` |
-//! | `release db` | `gone`, `terminating`, `selector`, `keep`, `kinds`, `all-kinds`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread`, `expedited=r2`, `restored-elsewhere`, `late` (for a rebuild) |
-//! | `change db`: the age of the last ones | `creation=AGE`, `content=AGE`, `version=AGE`, `acceptance=AGE` |
+//! | `release db` | `gone`, `terminating`, `selector`, `keep`, `kinds`, `all-kinds`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread`, `expedited=r2`, `restored-elsewhere`, `acceptance=VALUE` |
 //! | `waited db`: a timer | `removal=SECONDS`, `succession=`, `chart=`, `dependents=`, `bindings=` |
 //! | `confirmed db` | `version=3`, `copied` (for another Target) |
-//! | `stopped db` | the stored status says `TooManyUninstalls` |
-//! | `restore fleet`, `dangling fleet` | `over` |
+//! | `stopped db` | the stored status says `TooManyUninstalls`, or `Restored` with `restored` |
+//! | `dangling fleet` | a Profile lacks its Release |
 //! | `losing 2`: Targets | `bound=10`, `unbound=2`, `announced` |
 //! | `report 4`: a version | `shows=a,b`, `handed-over`, `installed`, `earlier` (another chart), `stale`, `old-agent` |
-//! | `target edge` | `found` (another object has made the chart), `unknown` (no chart is known), `unpublished`, `rebuilt`, `took-over` (with its old bindings), `renamed`, `replaced`, `suspended`, `no-registry`, `preview`, `limit=2`, `seen=VERSION` |
+//! | `target edge` | `found` (another object has made the chart), `unknown` (no chart is known), `unpublished`, `rebuilt`, `renamed`, `replaced`, `suspended`, `no-registry`, `preview`, `limit=2`, `seen=VERSION` |
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -146,6 +145,7 @@ impl<'a> Statement<'a> {
                 .collect(),
             keep_is_pending: self.has("pending"),
             max_uninstalls: self.get("limit").map(str::to_owned),
+            found: self.get("found").map(str::to_owned),
             ahead_since: self.ahead_since(),
             taken_over: self.has("taken-over"),
             ..api::BootstrapRelease::default()
@@ -166,14 +166,14 @@ impl<'a> Statement<'a> {
             after_version: self.number("version").unwrap_or(2),
             time: Some(Time(at(NOW - self.number("age").unwrap_or(60)))),
             confirmed: self.has("confirmed"),
-            inherited: self.has("inherited"),
             keep: self.has("keep"),
+            found: self.get("found").map(str::to_owned),
             ahead_since: self.ahead_since(),
         }
     }
 
     fn ahead_since(&self) -> Option<Time> {
-        self.number("ahead").map(|age| Time(at(NOW - age)))
+        self.has("ahead").then(|| Time(at(CREATED)))
     }
 
     fn progress(&self) -> ChartProgress {
@@ -250,17 +250,11 @@ impl<'a> Scene<'a> {
             let (key, value) = Confirmation { target, version, identity: it.identity().into() }.annotation();
             annotations[key] = value.into();
         }
-        let held = self
-            .all("stopped")
-            .map(|it| json!({ "release": it.release.to_string(), "reason": "TooManyUninstalls" }));
-        let restores = self
-            .all("restore")
-            .map(|it| json!({ "namespace": it.subject, "name": "a", "over": it.has("over") }));
-        let mut status =
-            json!({ "held": held.collect::<Vec<_>>(), "restores": restores.collect::<Vec<_>>() });
-        if self.is("took-over") {
-            status["takeoverTime"] = json!(at(CREATED));
-        }
+        let held = self.all("stopped").map(|it| {
+            let reason = if it.has("restored") { "Restored" } else { "TooManyUninstalls" };
+            json!({ "release": it.release.to_string(), "reason": reason })
+        });
+        let mut status = json!({ "held": held.collect::<Vec<_>>() });
         if !self.is("unpublished") {
             status["chartURL"] = "oci://registry/fleet/bootstrap-edge:v0.0.2".into();
         }
@@ -379,14 +373,12 @@ impl<'a> Scene<'a> {
                     (_, true) => Checked::Unknown,
                     _ => Checked::Usable,
                 },
-                likeness: Some(Likeness {
-                    is_running: !it.has("changed"),
-                    keeps_version: !it.has("other-version"),
-                    continues_rollout: it.has("continues"),
-                    is_of_spec: !it.has("not-of-spec"),
+                likeness: Some(match (it.has("changed"), it.has("not-of-spec")) {
+                    (true, _) => Likeness::Differs,
+                    (_, true) => Likeness::EqualForNow,
+                    _ => Likeness::Equal,
                 }),
                 probation: it.has("probation").then_some(Duration::from_secs(5)),
-                is_only_compared: it.has("compared"),
                 has_limits: it.has("limited"),
                 bound_since: if it.has("bound-now") { NOW } else { CREATED },
                 is_binding_edited: it.has("edited"),
