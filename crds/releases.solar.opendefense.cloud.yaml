@@ -1070,16 +1070,14 @@ spec:
                   type: string
                 type: array
               changes:
-                description: >-
-                  When it was last changed. After a restore, Targets tell a new edit from the
-                  backup by these times.
+                description: When it was last changed, and last accepted after a restore.
                 nullable: true
                 properties:
                   acceptance:
                     default: {}
                     description: >-
-                      Of the annotation that `accept-restore` sets. The creation of a Release counts
-                      as one.
+                      Of the annotation that `accept-restore` sets. One that came with the Release
+                      does not count.
                     properties:
                       hash:
                         description: Identifies what the part is now.
@@ -1528,12 +1526,6 @@ spec:
                       When the first revision after the stable one opened. Only a rollout with
                       `maxOffline` records it.
                     format: date-time
-                    nullable: true
-                    type: string
-                  inherited:
-                    description: >-
-                      The revision that became stable without stages, because the Targets had run it
-                      since before a rebuild.
                     nullable: true
                     type: string
                   lastRequest:

@@ -100,9 +100,7 @@ spec:
                             nullable: true
                             type: string
                           registryUid:
-                            description: >-
-                              The uid of that Target's Registry object. It tells the management clusters
-                              apart, even if the Target is gone.
+                            description: Has no effect. A stored task keeps it, so that it yields the same chart again.
                             maxLength: 128
                             nullable: true
                             type: string
@@ -131,9 +129,7 @@ spec:
                           description: A rendered release chart with its address and digest.
                           properties:
                             aheadSince:
-                              description: |-
-                                When the Target was restored to a state from before this entry, or took it over. A Release from before that time does not
-                                replace it.
+                              description: Counts as `found`. It is only read.
                               format: date-time
                               nullable: true
                               type: string
@@ -160,6 +156,13 @@ spec:
                                 type: string
                               description: "The unbound Releases that depended on it, and may still run: the names of their HelmReleases by unique name."
                               type: object
+                            found:
+                              description: |-
+                                Present if the Target has found this entry, and has not made it. It stays until its Release equals it, or until a person
+                                decides. The value identifies the last `accept-restore` of the Release at that time, which does not count.
+                              maxLength: 63
+                              nullable: true
+                              type: string
                             hasSelector:
                               description: >-
                                 Whether the Release has `spec.targetSelector` and no `spec.maxUninstalls`. That
@@ -214,9 +217,7 @@ spec:
                               description: Accepted for compatibility; has no effect. The cluster compares every identity.
                               type: boolean
                             inherited:
-                              description: |-
-                                Whether the entry only leaves after a confirmation, because a restore may have unbound or displaced it. With `removal`:
-                                whether that had begun before the Target was restored or created again.
+                              description: Counts as `found`. It is only read.
                               type: boolean
                             insecure:
                               default: false
@@ -348,9 +349,7 @@ spec:
                               maxLength: 256
                               type: string
                             takenOver:
-                              description: >-
-                                Whether the workload still has the content that a Target found in the chart of
-                                another management cluster.
+                              description: Whether the workload still has the content that it had when the Target found it.
                               type: boolean
                             targetValues:
                               description: What the Release takes from the Target.
@@ -453,19 +452,26 @@ spec:
                               format: int64
                               type: integer
                             aheadSince:
-                              description: When the Target was restored to a state from before the removal.
+                              description: Counts as `found`. It is only read.
                               format: date-time
                               nullable: true
                               type: string
                             confirmed:
                               description: Whether a person confirmed the removal.
                               type: boolean
+                            found:
+                              description: >-
+                                Present if the Target has found this record, and has not made it. The value is
+                                as in an entry.
+                              maxLength: 63
+                              nullable: true
+                              type: string
                             identity:
                               description: Its identity, as in its last entry.
                               maxLength: 1024
                               type: string
                             inherited:
-                              description: Whether the removal had begun before the Target was restored or created again.
+                              description: Has no effect. A stored task keeps it, so that it yields the same chart again.
                               type: boolean
                             keep:
                               description: Whether the workload stayed as a plain Helm release.

@@ -304,41 +304,6 @@ spec:
                 format: date-time
                 nullable: true
                 type: string
-              restores:
-                description: >-
-                  The restores that the Target has noticed. Until they are over, removals wait
-                  for a confirmation.
-                items:
-                  description: A restore in the namespace of a Target, or of one of its Releases.
-                  properties:
-                    name:
-                      description: >-
-                        Their label `velero.io/restore-name`, followed by `velero.io/backup-name` if
-                        they have that.
-                      type: string
-                    namespace:
-                      description: The namespace of the restored objects.
-                      type: string
-                    over:
-                      description: Whether it is over. That takes a day, and longer while a removal waits.
-                      type: boolean
-                    time:
-                      description: When the Target noticed the restore, or when it was over.
-                      format: date-time
-                      nullable: true
-                      type: string
-                  required:
-                  - name
-                  - namespace
-                  type: object
-                type: array
-              takeoverTime:
-                description: >-
-                  Set while the chart of an earlier management cluster lacks a Release that was
-                  bound up to this time. The Target holds it.
-                format: date-time
-                nullable: true
-                type: string
               withObjects:
                 description: The unique names of the Releases that only had other objects.
                 items:

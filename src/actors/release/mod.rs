@@ -7,10 +7,10 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use object_actors::{Action, Context, Reconciler};
+use object_actors::{Action, Context, ReconcileReason, Reconciler};
 use serde_json::json;
 use solar_api::names::{RELEASE_FINALIZER, ROLLOUT_ANNOTATION};
-use solar_api::{Release, RolloutCheck};
+use solar_api::{Release, RolloutCheck, RolloutPhase};
 use solar_core::naming::object::ObjectName;
 use solar_core::release::{
     self, Answers, CachedRelease, Memory, Next, Plan, RELEASE, Situation, TargetActors,
@@ -18,13 +18,16 @@ use solar_core::release::{
 use solar_core::rollout::{Decision, Handout};
 use solar_core::store::actor::ActorKey;
 use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
 use solar_core::targets::TARGET;
 
 use super::shared::app::App;
 use super::shared::error::{ReconcileError, or_keep};
 use super::shared::explain::{Explain, status_change};
 use super::shared::finalizers::remove_own;
-use super::shared::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
+use super::shared::pending_writes::{
+    ObjectMemory, catch_up, forget_after_relisting, has_caught_up, keep, observe, write_status,
+};
 use super::shared::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::release::ReleaseMessage;
@@ -42,6 +45,9 @@ impl Reconciler for ReleaseKind {
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
+        if forget_after_relisting(ctx) {
+            ask_targets_again(ctx);
+        }
         while let Some(received) = ctx.next_message() {
             let ReleaseMessage::Delivery(delivery) = received.message;
             ctx.memory().core.roster.insert(received.from.object.clone(), delivery);
@@ -93,6 +99,24 @@ impl Reconciler for ReleaseKind {
         let is_gone = app.cache.read().releases.get(&key.object).is_none();
         is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.is_empty()
     }
+}
+
+/// Makes an open rollout wait for new deliveries, as after a start. A restore may have taken back its pause, and only the Targets can
+/// find that out.
+fn ask_targets_again(ctx: &Context<ReleaseKind>) {
+    let targets: Vec<_> = {
+        let (cache, name) = (ctx.app.cache.read(), &ctx.key.object);
+        let state = cache.releases.get(name).and_then(|it| it.rollout_state());
+        if state.is_none_or(|it| it.phase != RolloutPhase::Staged) {
+            return;
+        }
+        let bindings = cache.release_bindings.by(&IndexKey::Release(name.clone()));
+        bindings.map(|it| ActorKey::new(TARGET, it.target.clone())).collect()
+    };
+    ctx.memory().core = Memory::default();
+    ctx.app
+        .actors
+        .wake_all(targets.iter().map(|it| (it, ReconcileReason::RelatedChange)), Some(&"list".into()));
 }
 
 fn situation<'a>(app: &'a App, answers: &'a Answers) -> Situation<'a> {

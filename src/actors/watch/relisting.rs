@@ -38,8 +38,14 @@ impl Relisting {
 
 /// Pauses the actors, and makes every watch list again that is not about to.
 pub(super) fn begin(app: &App) {
-    for (name, progress) in app.relisting.watches().iter_mut().filter(|(_, it)| **it == Progress::Done) {
+    let mut watches = app.relisting.watches();
+    if !watches.is_empty() && watches.values().all(|it| *it == Progress::Done) {
+        tracing::info!(
+            "the API server was away, and may have been restored: all actors wait until every kind is listed again"
+        );
         app.actors.pause(true);
+    }
+    for (name, progress) in watches.iter_mut().filter(|(_, it)| **it == Progress::Done) {
         *progress = Progress::Due;
         app.barriers.open(name.clone()).must_list.notify_one();
     }
@@ -62,6 +68,7 @@ pub(super) fn list_ends(app: &App, name: &WatchName) {
     }
     *progress = Progress::Done;
     if watches.values().all(|it| *it == Progress::Done) {
+        tracing::info!("every kind is listed again");
         app.cache.forget_predecessors();
         app.actors.pause(false);
     }

@@ -234,7 +234,8 @@ impl Stream {
                         return;
                     }
                     events.set(watch());
-                    tokio::time::sleep(backoff.wait()).await;
+                    // All actors may be waiting for the next list.
+                    tokio::time::timeout(backoff.wait(), barrier.must_list.notified()).await.ok();
                 }
                 Err(error) => {
                     affected.wake();

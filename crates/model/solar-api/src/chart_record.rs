@@ -14,7 +14,7 @@ pub struct ChartRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ChartRecord::MAX_ID))]
     pub writer: Option<String>,
-    /// The uid of that Target's Registry object. It tells the management clusters apart, even if the Target is gone.
+    /// Has no effect. A stored task keeps it, so that it yields the same chart again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ChartRecord::MAX_ID))]
     pub registry_uid: Option<String>,

@@ -295,6 +295,9 @@ pub struct RemovalRecord {
     /// Whether a person confirmed the removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
+    /// Has no effect. A stored task keeps it, so that it yields the same chart again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inherited: bool,
     /// Whether the workload stayed as a plain Helm release.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,

@@ -213,6 +213,7 @@ pub fn bootstrap_input(
             keep,
             time: _,
             confirmed: _,
+            inherited: _,
             found: _,
             ahead_since: _,
         } = record;

@@ -52,9 +52,9 @@ pub(crate) fn of(cache: &Cache, release: &CachedRelease, now: Timestamp) -> Rele
     let version = release.version().and_then(|name| cache.component_versions.get(name));
     let parts = Parts {
         content: PayloadHash::of(&written).to_hex()[..8].to_owned(),
-        // A version that a range has chosen by itself says nothing about what a person wants.
+        // A version that a range has chosen by itself is no edit.
         version: match &release.chart {
-            // Counting an acceptance before its content is there would release the earlier content, which may be that of a backup.
+            // `accept-content` only counts once its content is there.
             Some(chart) if version.is_some_and(|it| chart.awaited_content(it).is_some()) => None,
             Some(chart) => Some(hash8(&format!("{} {:?}", chart.source.version, chart.accepted_content()))),
             None => version.map(|it| it.version_hash.to_string()),

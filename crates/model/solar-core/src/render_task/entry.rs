@@ -336,6 +336,7 @@ impl From<&api::RemovalRecord> for RemovedRelease {
             after_version,
             time,
             confirmed,
+            inherited: _,
             found,
             keep,
             ahead_since,
@@ -362,6 +363,7 @@ impl From<&RemovedRelease> for api::RemovalRecord {
             time: record.time.and_then(time),
             found: record.found.as_deref().map(Into::into),
             ahead_since: None,
+            inherited: false,
             confirmed: record.confirmed,
             keep: record.keep,
         }

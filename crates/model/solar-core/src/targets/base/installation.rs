@@ -89,8 +89,8 @@ impl Installation {
     /// It inherits no key, because its cluster may be a clone, and the original must not be able to open its logins.
     pub fn for_successor(mut self) -> Self {
         self.version = 0;
-        let (had_reported, registry_uid) = (self.record.had_reported, self.record.registry_uid.clone());
-        self.record = Arc::new(ChartRecord { had_reported, registry_uid, ..ChartRecord::default() });
+        let had_reported = self.record.had_reported;
+        self.record = Arc::new(ChartRecord { had_reported, ..ChartRecord::default() });
         for record in Arc::make_mut(&mut self.removed) {
             record.after_version = 0;
         }

@@ -88,6 +88,10 @@ impl Fleet for Lookups<'_> {
         })
     }
 
+    fn new_mark(&self, release: &ObjectName) -> String {
+        found::new_mark(self.view.cache, Some(release))
+    }
+
     fn is_accepted(&self, release: &ObjectName, mark: &str) -> bool {
         self.view.cache.releases.get(release).is_some_and(|it| found::is_accepted(it, mark))
     }

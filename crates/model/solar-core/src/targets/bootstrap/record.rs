@@ -14,7 +14,6 @@ use crate::targets::past::Past;
 /// What the management cluster knows by itself.
 struct Facts<'a> {
     writer: String,
-    registry_uid: Option<&'a str>,
     /// The time of the last report about this Target, and the key in it.
     report: Option<(Timestamp, Option<&'a str>)>,
     /// Whether the status says that the cluster has reported. No chart may have followed that report.
@@ -29,7 +28,6 @@ pub(crate) fn of(view: &View<'_>, past: &Past) -> ChartRecord {
     let report = view.cache.reports.get(view.name()).and_then(|it| last_observation(it, target).ok());
     let facts = Facts {
         writer: target.writer(),
-        registry_uid: view.cache.registries.get(&target.registry).map(|it| &*it.meta.uid),
         report: report.map(|it| (it.time(), it.agent_key.as_deref())),
         had_reported: target.had_reported,
         login: target.login.as_deref(),
@@ -49,7 +47,7 @@ fn next(earlier: &ChartRecord, facts: Facts<'_>) -> ChartRecord {
     let agent_key = report.and_then(|(_, key)| key).or(kept.and_then(|it| it.agent_key.as_deref()));
     ChartRecord {
         writer: Some(facts.writer),
-        registry_uid: facts.registry_uid.map(Into::into),
+        registry_uid: None,
         replaced,
         had_reported: report.is_some() || kept.is_some_and(|it| it.had_reported || facts.had_reported),
         agent_key: agent_key.map(Into::into),
@@ -103,7 +101,6 @@ mod tests {
     fn facts(words: &str) -> Facts<'_> {
         Facts {
             writer: value(words, "by").unwrap().into(),
-            registry_uid: value(words, "on"),
             report: time(words, "report").map(|time| (time, value(words, "key"))),
             had_reported: words.contains("reported"),
             login: value(words, "login"),
@@ -121,7 +118,7 @@ mod tests {
             ("a report without a key", "by=a reported key=k", "by=a report=5", "by=a reported key=k"),
             ("a new key", "by=a reported key=k", "by=a report=5 key=n", "by=a reported key=n"),
             ("a rebuild", "by=a reported key=k", "by=b", "by=b after=a reported key=k"),
-            ("a second rebuild", "by=b on=2 after=a", "by=c on=3", "by=c on=3 after=a,b"),
+            ("a second rebuild", "by=b on=2 after=a", "by=c", "by=c after=a,b"),
             ("a writer does not replace itself", "by=b after=a", "by=a", "by=a after=b"),
             ("a login", "by=b key=k", "by=b login=l", "by=b key=k login=l"),
             ("a login without a key", "by=b", "by=b login=l", "by=b"),

@@ -53,6 +53,9 @@ impl<'a> Entries<'a> {
         }
         for it in staying {
             let mut entry = it.entry.held(facts.target.userdata);
+            if it.may_be_from_restore && !it.entry.is_found() {
+                entry.found = Some(facts.fleet.new_mark(it.release));
+            }
             kept_kinds::remember(facts, it.release, &mut entry);
             carried.push(Carried { release: it.release, name: &it.entry.name, entry });
         }

@@ -82,6 +82,8 @@ pub(crate) struct Losses {
 pub(crate) trait Fleet {
     /// Returns the Release, or `None` if it does not exist.
     fn release(&self, release: &ObjectName) -> Option<LiveRelease<'_>>;
+    /// Returns the mark for an entry of the Release that the Target finds now.
+    fn new_mark(&self, release: &ObjectName) -> String;
     /// Returns whether a person has accepted the Release since the Target has set this `mark`.
     fn is_accepted(&self, release: &ObjectName, mark: &str) -> bool;
     /// Returns whether another Target holds the Release with the reason `Restored`, or is outdated.

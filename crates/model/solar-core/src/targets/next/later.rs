@@ -41,15 +41,19 @@ pub(super) fn hold_differing(facts: &Facts<'_>, all: &mut [Bound<'_>], timers: &
         // A hold would copy the entry of a backup, and so install the workload again.
         bound.last.take_if(|last| last.presence().is_dropped());
         let difference = match (bound.last, likeness(bound)) {
-            (None, _) => "would install a workload that the last chart of this Target had left out",
-            (Some(_), Some(Likeness::Differs)) => "differs from the workload that this Target has found",
+            (None, _) => {
+                "was removed from this cluster before its Target was restored or created. To leave it so, apply git, or unbind it"
+            }
+            (Some(_), Some(Likeness::Differs)) => {
+                "differs from the workload that this Target has found, as after a restore or a rebuild. To keep what runs, apply \
+                 git, and revert a commit that was paused or undone"
+            }
             (Some(_), _) => continue,
         };
         if !bound.is_held() {
             let release = bound.release;
             let message = format!(
-                "Release {release} {difference}, as after a restore or a rebuild. To keep what runs, apply git, and revert a commit \
-                 that was paused or undone. To deliver the Release, run `solar-controller accept-restore {release}`"
+                "Release {release} {difference}. To deliver the Release, run `solar-controller accept-restore {release}`"
             );
             bound.outcome = NextEntry::Hold(Cause::Restored, message);
         }

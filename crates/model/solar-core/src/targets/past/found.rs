@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use solar_api::TargetStatus;
 
 use super::Past;
 use super::history::HistoryLookUp;
@@ -25,7 +26,7 @@ use crate::targets::base::installation::Installation;
 enum Origin {
     /// The Target itself.
     Own,
-    /// Another writer. A rollout that has yet to reach the Target explains a difference.
+    /// Another writer. A rollout that has yet to reach the Target explains a difference, and so does its own state.
     Other,
     /// The objects are older than the charts. They lack the pauses and undos since, so no rollout explains a difference.
     AfterBackup,
@@ -35,6 +36,13 @@ enum Origin {
 /// knows of none is new, or comes from git.
 pub(super) fn is_later(version: i64, known: i64) -> bool {
     version > known && known > 0
+}
+
+/// Returns whether `recover` has run for `target` since the `later` chart was pushed. It may not have been able to list the tags, so
+/// a renewal that no chart has followed counts, too.
+pub(super) fn is_recovered(target: &CachedTarget, status: &TargetStatus, later: i64) -> bool {
+    let Renewal { after, follows_restore } = Renewal::parse(target.renewal.as_deref());
+    later <= after || follows_restore && status.writer.as_ref().is_some_and(|it| target.had_id(it))
 }
 
 fn origin(version: i64, known: i64, is_own_writer: bool, follows_restore: bool) -> Origin {
@@ -60,20 +68,27 @@ pub(super) fn mark(cache: &Cache, target: &CachedTarget, newest: &mut Arc<Instal
     if origin == Origin::Own {
         return;
     }
-    let acceptance = |release: Option<ObjectName>| {
-        let release = release.and_then(|it| cache.releases.get(&it));
-        release.and_then(|it| changes::acceptance(it)).unwrap_or_else(|| NEVER_ACCEPTED.to_owned())
-    };
     let newest = Arc::make_mut(newest);
     let is_news = newest.version != of_tasks || of_tasks == 0;
+    // The Target's own task may show that it has lagged behind its Release before.
+    let is_explained = |entry: &InstalledRelease| {
+        !is_news && (target.suspended || target.hold_of(&entry.release()).is_some())
+            || awaits_stage(cache, target, entry, now)
+    };
     for entry in &mut newest.releases {
-        if origin == Origin::AfterBackup || entry.is_found() || !awaits_stage(cache, target, entry, now) {
-            entry.mark_found(acceptance(Some(entry.release())), is_news);
+        if origin == Origin::AfterBackup || entry.is_found() || !is_explained(entry) {
+            entry.mark_found(new_mark(cache, Some(&entry.release())), is_news);
         }
     }
     for record in Arc::make_mut(&mut newest.removed).iter_mut().filter(|it| it.after_version >= of_tasks) {
-        record.found = Some(acceptance(record.release()).into());
+        record.found = Some(new_mark(cache, record.release().as_ref()).into());
     }
+}
+
+/// Returns the mark for an entry or a record of `release` that is found now.
+pub(crate) fn new_mark(cache: &Cache, release: Option<&ObjectName>) -> String {
+    let release = release.and_then(|it| cache.releases.get(it));
+    release.and_then(|it| changes::acceptance(it)).unwrap_or_else(|| NEVER_ACCEPTED.to_owned())
 }
 
 /// Returns whether `entry` has an earlier revision of its Release, which asks `target` to keep that for now.
@@ -84,7 +99,6 @@ fn awaits_stage(cache: &Cache, target: &CachedTarget, entry: &InstalledRelease, 
     rollout.state.as_ref().is_some_and(|it| it.revision != rollout::id_in(&has.name))
         && rollout::find(cache, has).is_some()
         && rollout.pick(cache, &name, target, Some(has), now).as_ref() == Some(has)
-        && cache.release_bindings.by(&IndexKey::Target(target.meta.name.clone())).any(|it| it.release == name)
 }
 
 /// Returns the acceptance that `release` had when `target` found its `entry`, or else the record of its removal. `name` is its

@@ -22,7 +22,6 @@ use solar_api::conditions::render_task::JOB_SUCCEEDED;
 use self::provenance::Provenance;
 use crate::render_task::{CachedRenderTask, InstalledRelease, Presence, RemovedRelease};
 use crate::reporting::condition;
-use crate::targets::base::cached::Renewal;
 use crate::targets::base::installation::{Installation, version_of};
 use crate::targets::base::owned::{self, Owned};
 use crate::targets::base::view::View;
@@ -80,9 +79,9 @@ impl Past {
         });
         let provenance = Provenance::of(view, &status, owned, installation.as_ref(), version_of_tasks);
         let is_replaced = crate::render_artifact::is_replaced(view.cache, view.target);
-        let is_outdated = match provenance.in_registry() {
-            None => view.target.is_outdated,
-            Some(_) => provenance.later_chart() > Some(Renewal::parse(view.target.renewal.as_deref()).after),
+        let is_outdated = match (provenance.in_registry(), provenance.later_chart()) {
+            (None, _) => view.target.is_outdated,
+            (Some(_), later) => later.is_some_and(|it| !found::is_recovered(view.target, &status, it)),
         };
         Self {
             provenance,

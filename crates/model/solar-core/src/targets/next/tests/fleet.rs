@@ -92,6 +92,10 @@ impl Fleet for FakeFleet<'_> {
         })
     }
 
+    fn new_mark(&self, _: &ObjectName) -> String {
+        "now".to_owned()
+    }
+
     fn is_accepted(&self, release: &ObjectName, mark: &str) -> bool {
         self.scene.about("release", release).and_then(|it| it.get("acceptance")).is_some_and(|it| it != mark)
     }

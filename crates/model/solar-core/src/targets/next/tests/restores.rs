@@ -12,8 +12,8 @@ fn a_workload_that_this_target_has_not_seen_unbound_needs_a_confirmation() {
         ("runs db found=a; confirmed db", "gone:db"),
         ("runs db found=a; loses db to=new; accepts new", "last:db+found new:new db:UnbindingNotSeen"),
         ("runs db found=a; target edge found rebuilt", STAYS),
-        // The look-up has yet to mark it.
-        ("runs db; target edge found", "last:db db:UnbindingNotSeen wait:Bindings"),
+        // The look-up has not marked it, because it only waited for its stage.
+        ("runs db; target edge found", "last:db+found db:UnbindingNotSeen wait:Bindings"),
         ("runs db found=a keep step=HandOver@2", "last:db+found+HandOver@2"),
     ] {
         check(&[(&format!("waited db removal=120; {words}"), expected)]);

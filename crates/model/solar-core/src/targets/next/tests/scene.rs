@@ -166,6 +166,7 @@ impl<'a> Statement<'a> {
             after_version: self.number("version").unwrap_or(2),
             time: Some(Time(at(NOW - self.number("age").unwrap_or(60)))),
             confirmed: self.has("confirmed"),
+            inherited: false,
             keep: self.has("keep"),
             found: self.get("found").map(str::to_owned),
             ahead_since: self.ahead_since(),
