@@ -28,8 +28,6 @@ const RARE: &[(&str, &str)] = &[
     ("get", "releasebindings"),
     ("get", "registrybindings"),
     ("get", "profiles"),
-    // A day after a restore.
-    ("patch", "referencegrants"),
     // A user requests another attempt.
     ("patch", "rendertasks"),
     // An admission plugin requires it for owner references that block deletion.

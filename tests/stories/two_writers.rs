@@ -226,6 +226,7 @@ fn a_renewed_writer_takes_its_cluster_back_and_holds_what_differs() {
                 let unmarked = json!({ "metadata": { "annotations": { REPLACED_ANNOTATION: null } } });
                 old.patch("renderartifacts", "fleet", &name, unmarked).await;
             }
+            crate::stories::restore::accept(&old, "web").await;
             deliver(&old, 4).await;
             let own = target(&old, "one")["status"]["chartURL"].as_str().unwrap().to_owned();
             deliver(&old, 5).await;

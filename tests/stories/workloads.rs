@@ -280,6 +280,9 @@ fn a_target_from_an_older_backup_continues_the_workloads_of_later_charts() {
         edge.release("green", json!({ "uniqueName": "shop", "values": { "more": 1 } }));
         edge.bind("green");
         edge.restart();
+        super::restore::recover(&edge.sim).await;
+        assert_eq!(edge.follow().await, [""; 0]);
+        super::restore::accept(&edge.sim, "green").await;
         assert_eq!(edge.follow().await, ["upgraded bootstrap-shop-web"]);
     });
 }

@@ -49,8 +49,10 @@ impl Judge {
         }
         for task in sim.server.objects("RenderTask") {
             let (chart, target) = (&task["spec"]["bootstrap"], text(&task["spec"]["ownerName"]));
-            let is_empty =
-                chart.is_object() && chart["input"]["releases"].as_object().is_none_or(Map::is_empty);
+            // A Release that was removed after the snapshot is held without an entry.
+            let is_empty = chart.is_object()
+                && chart["input"]["releases"].as_object().is_none_or(Map::is_empty)
+                && chart["input"]["held"].is_null();
             if self.tasks.insert(text(&task["metadata"]["uid"])) && is_empty && is_known(&target) {
                 return Err(format!("{LOST_WORKLOAD}: {target}"));
             }

@@ -46,6 +46,7 @@ pub fn run(seed: u64, flaw: Flaw) -> Result<(String, Vec<String>), String> {
     on_own_thread(seed, move || {
         in_system(&paused_runtime(), async {
             let mut world = World::new(seed, flaw).await;
+            world.with_restart().await;
             for _ in 0..EPISODES {
                 if world.rng.bool() { world.with_late_watches().await } else { world.with_restore().await }
             }
@@ -123,6 +124,17 @@ impl World {
     async fn pause(&mut self) {
         let seconds = self.rng.choice([0, 10, 50, 110]).unwrap();
         self.pass(seconds).await;
+    }
+
+    /// The API server is away for a moment, and has lost nothing.
+    async fn with_restart(&mut self) {
+        self.pass(10).await;
+        let before = (self.sim.tags(), self.sim.server.resource_versions("Target"));
+        self.address.set(None);
+        self.pass(10).await;
+        self.address.set(Some(&self.sim.server));
+        self.pass(60).await;
+        assert_eq!((self.sim.tags(), self.sim.server.resource_versions("Target")), before, "after a restart");
     }
 
     /// Bindings go and come, while the watches show that late.

@@ -110,7 +110,7 @@ fn an_edit_of_a_target_that_was_waiting_is_held_and_needs_its_approval_after_it_
 }
 
 #[test]
-fn a_revert_of_the_paused_change_repairs_the_canary_once_it_is_accepted() {
+fn a_revert_of_the_paused_change_repairs_the_canary_and_needs_no_command() {
     on_paused_time(|| async {
         let old = staged().await;
         edit(&old, replicas(2)).await;
@@ -118,8 +118,6 @@ fn a_revert_of_the_paused_change_repairs_the_canary_once_it_is_accepted() {
         pass(SETTLED).await;
         edit(&sim, replicas(1)).await;
         pass(SETTLED).await;
-        assert_eq!((counts(&sim), holders(&sim)), (vec![2, 1, 1], vec!["c1".into()]), "{}", sim.describe());
-        accept(&sim, "web").await;
         assert_eq!((counts(&sim), holders(&sim)), (vec![1, 1, 1], vec![]), "{}", sim.describe());
         assert_eq!(reason(&sim, "RolledOut"), "Complete", "{}", sim.describe());
     });

@@ -70,10 +70,14 @@ pub(super) fn mark(cache: &Cache, target: &CachedTarget, newest: &mut Arc<Instal
     }
     let newest = Arc::make_mut(newest);
     let is_news = newest.version != of_tasks || of_tasks == 0;
-    // The Target's own task may show that it has lagged behind its Release before.
+    // If the Target's own task has this chart, nothing is lost that could explain a difference: a suspension, a hold or a revision.
     let is_explained = |entry: &InstalledRelease| {
-        !is_news && (target.suspended || target.hold_of(&entry.release()).is_some())
-            || awaits_stage(cache, target, entry, now)
+        let has_known_revision = entry.revision.as_ref().is_some_and(|it| rollout::find(cache, it).is_some());
+        if is_news {
+            has_known_revision && awaits_stage(cache, target, entry, now)
+        } else {
+            has_known_revision || target.suspended || target.hold_of(&entry.release()).is_some()
+        }
     };
     for entry in &mut newest.releases {
         if origin == Origin::AfterBackup || entry.is_found() || !is_explained(entry) {
@@ -97,7 +101,6 @@ fn awaits_stage(cache: &Cache, target: &CachedTarget, entry: &InstalledRelease, 
     let rollout = cache.releases.get(&name).and_then(|it| it.rollout.as_deref());
     let (Some(rollout), Some(has)) = (rollout, entry.revision.as_deref()) else { return false };
     rollout.state.as_ref().is_some_and(|it| it.revision != rollout::id_in(&has.name))
-        && rollout::find(cache, has).is_some()
         && rollout.pick(cache, &name, target, Some(has), now).as_ref() == Some(has)
 }
 
