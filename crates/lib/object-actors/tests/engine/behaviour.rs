@@ -437,6 +437,23 @@ fn endless_begun_work_of_one_kind_does_not_starve_another_kind() {
 }
 
 #[test]
+fn a_pause_keeps_wakes_and_messages_until_it_ends() {
+    on_paused_time(|| async {
+        let bank = Bank::open(Options::default());
+        let keys = [blue("woken"), blue("told")];
+        bank.actors.pause(true);
+        bank.actors.wake(&keys[0], ReconcileReason::Change);
+        bank.tell(&keys[1], Order::Take(seconds(1)));
+        let have_run = || keys.each_ref().map(|key| !bank.actors.history(key).is_empty());
+        pass(seconds(60)).await;
+        assert_eq!(have_run(), [false; 2]);
+        bank.actors.pause(false);
+        pass(seconds(2)).await;
+        assert_eq!(have_run(), [true; 2]);
+    });
+}
+
+#[test]
 fn only_a_queued_actor_of_an_open_kind_is_limited() {
     on_paused_time(|| async {
         let mut options = Options::default();

@@ -89,6 +89,7 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
                     "namespaceLabels",
                     "dependsOn",
                     "chart",
+                    "found",
                     "aheadSince",
                     "takenOver",
                     "keptKinds",

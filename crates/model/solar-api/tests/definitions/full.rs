@@ -167,7 +167,7 @@ fn rollout_status() -> Value {
         "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why", "chart": "c", "origin": "r4", "wasStable": true, "blame": { "version": true, "settings": true } }],
         "revisions": [{ "revision": "r2", "targets": 4, "pending": 1 }], "withoutHealth": 1,
         "soakPauseTime": "2026-01-02T03:04:05Z", "soakRepeats": 1, "stalledSeconds": 12,
-        "unproven": true, "inherited": "r0", "targetEdits": { "content": "r0", "hash": "0a" }, "editsRest": true, "next": "r4", "withdrawnVersions": withdrawn_versions(),
+        "unproven": true, "targetEdits": { "content": "r0", "hash": "0a" }, "editsRest": true, "next": "r4", "withdrawnVersions": withdrawn_versions(),
         "passed": [{ "revision": "r8", "stages": ["canary"] }],
         "replaced": ["r8"], "attempts": [{ "revision": "r2", "number": 2, "startTime": time, "keepsPasses": true }],
         "expedited": true, "expedites": [{ "entry": expedite(), "late": true }], "acceptedContent": "1.0.0 sha256:00",
@@ -262,14 +262,14 @@ fn bootstrap_input() -> Value {
     release["chart"] = json!("web:1.0.0");
     release["withdrawnVersions"] = withdrawn_versions();
     release["borrowedLabels"] = json!(["team"]);
-    release["inherited"] = json!(true);
+    (release["found"], release["inherited"]) = (json!("none"), json!(true));
     release["settingsHash"] = json!("0a1b2c3d");
     release["versionHash"] = json!("0a1b2c3d");
     (release["keptKinds"], release["keepIsPending"]) = (json!(["Namespace"]), json!(true));
     (release["aheadSince"], release["takenOver"]) = (json!("2026-01-02T03:04:05Z"), json!(true));
     let removed = json!([{
         "name": "db", "release": "default/db", "identity": "db/release-db", "afterVersion": 2,
-        "time": "2026-01-02T03:04:05Z", "confirmed": true, "inherited": true, "keep": true, "aheadSince": "2026-01-02T03:04:05Z",
+        "time": "2026-01-02T03:04:05Z", "confirmed": true, "found": "none", "inherited": true, "keep": true, "aheadSince": "2026-01-02T03:04:05Z",
     }]);
     let record = json!({
         "writer": "b", "registryUid": "r", "replaced": ["a"], "hadReported": true, "agentKey": "key", "login": "sealed", "revokedAt": "2026-01-02T03:04:05Z",
@@ -530,8 +530,6 @@ fn rendering() -> Vec<Full> {
                 "chartURL": "oci://h/a/b:v0.0.3",
                 "certificates": { "first.crt": "PEM" },
                 "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db", "running": "a", "wanted": "b" }],
-                "takeoverTime": "2026-01-02T03:04:05Z",
-                "restores": [{ "namespace": "default", "name": "last-night", "time": "2026-01-02T03:04:05Z", "over": true }],
                 "observedInputs": { "default": "a" }, "leaving": ["default/db"],
                 "edited": ["default/web"], "withWorkloads": ["web"], "withObjects": ["crds"], "writer": "b", "agentKey": "key", "hadReported": true,
                 "observedGeneration": 1,
