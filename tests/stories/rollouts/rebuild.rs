@@ -9,6 +9,7 @@ use test_support::fleet::{command, counts, edit, fleet, join, reason, release, r
 use test_support::scene::{HERE, object, pass};
 use test_support::{Simulation, on_paused_time};
 
+use super::plan;
 use crate::stories::restore::{accept, backup, restore};
 
 /// Long enough for the first charts, and for their reports.
@@ -75,6 +76,9 @@ fn a_paused_change_is_held_at_once_in_all_stages_and_needs_its_approval_after_it
         assert_eq!(holders(&sim), ["p1", "p2"], "{}", sim.describe());
         pass(SETTLED).await;
         assert_eq!((counts(&sim), reason(&sim, "Deliverable")), (vec![2, 1, 1], "Held".into()));
+        let manifest = object("Release", "fleet", "web", release(&sim)["spec"].take());
+        let said = plan::run(&sim, manifest.to_string(), &[]).await.unwrap().warnings.concat();
+        assert!(said.contains("is held after a restore or a rebuild"), "{said}");
 
         let accepted = json!({ "metadata": { "annotations": { ACCEPT_RESTORE_ANNOTATION: "1" } } });
         sim.patch("releases", "fleet", "web", accepted).await;

@@ -246,6 +246,26 @@ fn the_advice_for_a_silent_cluster_follows_the_problem_of_its_report() {
 }
 
 #[test]
+fn only_a_release_that_is_held_after_a_restore_is_to_be_accepted() {
+    for (reason, expected) in [
+        ("Restored", "solar-controller accept-restore fleet/web"),
+        ("Faulty", "kubectl describe release web -n fleet"),
+    ] {
+        let conditions = [["Ready", "False", "HeldBack", "It is held"]];
+        let mut target =
+            object("Target", "edge", json!({ "renderRegistryRef": { "name": "charts" } }), &conditions);
+        target["status"]["held"] = json!([{ "release": "fleet/web", "reason": reason }]);
+        let release = object("Release", "web", json!({ "componentVersionRef": { "name": "web-1" } }), &[]);
+        let mut cache = Cache::default();
+        cache.insert(CachedTarget::from(&serde_json::from_value::<api::Target>(target).unwrap()));
+        cache.insert(CachedRelease::from(&serde_json::from_value::<api::Release>(release).unwrap()));
+        let facts = Facts { cache: &cache, is_missing: &|_| false, unwritten: &BTreeMap::new() };
+        let found = explain(facts, &Object::new("Target", &ObjectName::new("fleet", "edge"))).unwrap();
+        assert_eq!(advice::in_cache(&cache, &found).command, expected, "{found:?}");
+    }
+}
+
+#[test]
 fn the_command_for_a_rollout_follows_from_its_status() {
     for (reason, withdrawn, is_as_committed, expected) in [
         ("AwaitingApproval", "r0", Some(true), "approve fleet/web --revision r1"),

@@ -472,7 +472,7 @@ impl Installations {
             .collect()
     }
 
-    /// Returns a warning for each rollout that keeps Targets from what `self` shows, if `manifests` or the step from `before`
+    /// Returns a warning for each rollout or hold after a restore that keeps Targets from what `self` shows, if `manifests` or the step from `before`
     /// concern its Release.
     pub(super) fn open_rollouts(&self, before: &Self, manifests: &[Manifest]) -> Vec<String> {
         let edited = self.targets.iter().filter(|(name, new)| {
@@ -484,6 +484,12 @@ impl Installations {
         let named = manifests.iter().filter(|it| it.kind == "Release").map(|it| &it.name);
         let concerned: BTreeSet<_> = edited.flat_map(|(_, it)| &it.bound).chain(named).collect();
         let warning = |name: &ObjectName| {
+            if before.targets.values().any(|it| it.target.hold_of(name) == Some(HoldReason::Restored)) {
+                return Some(format!(
+                    "Release {name} is held after a restore or a rebuild, and this plan assumes that all Targets have it. They keep \
+                     what they run until it equals that, or until `accept-restore`"
+                ));
+            }
             let state = before.releases.get(name)?.status.as_ref()?.rollout.as_ref()?;
             let has_stages = self.releases.get(name).is_some_and(|it| it.spec.rollout.is_some());
             let mut wanted = self.targets.values().flat_map(|it| &it.wanted).filter(|it| it.release == *name);

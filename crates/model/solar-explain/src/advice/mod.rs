@@ -16,6 +16,7 @@ use solar_core::reference_grant::effect;
 use solar_core::release::CachedRelease;
 use solar_core::rollout::withdrawal;
 use solar_core::store::cache::Cache;
+use solar_core::store::table::IndexKey;
 
 use crate::cause::{Cause, Explanation, Object};
 use crate::escape::word;
@@ -49,12 +50,13 @@ impl Advice {
     }
 }
 
-/// Like [`of`], but the objects in `cache` complete the remedy for a rollout, a refused login and a faulty grant.
+/// Like [`of`], but the objects in `cache` complete the remedy for a rollout, a hold, a refused login and a faulty grant.
 pub fn in_cache(cache: &Cache, explanation: &Explanation) -> Advice {
     let release = &explanation.object().name;
     let stalled = explanation.stall(cache).and_then(|(state, it)| stall::advice(release, state, it));
     stalled
         .or_else(|| open_rollout(cache, explanation))
+        .or_else(|| found_hold(cache, explanation))
         .or_else(|| login::explained(cache, explanation))
         .or_else(|| faulty_grant(cache, &explanation.cause))
         .unwrap_or_else(|| of(explanation))
@@ -64,6 +66,14 @@ pub fn in_cache(cache: &Cache, explanation: &Explanation) -> Advice {
 fn open_rollout(cache: &Cache, explanation: &Explanation) -> Option<Advice> {
     let reason = &*explanation.condition.as_ref().filter(|it| it.type_ == rolled_out::TYPE)?.reason;
     Some(for_release(cache.releases.get(&explanation.object().name)?, reason))
+}
+
+/// Returns the remedy if `explanation` ends at a Release that a Target holds as `Restored`, which no correction ends.
+fn found_hold(cache: &Cache, explanation: &Explanation) -> Option<Advice> {
+    explanation.condition.as_ref().filter(|it| it.reason == releases_rendered::HELD_BACK)?;
+    let (release, reason) = (&explanation.object().name, HoldReason::Restored);
+    let holder = cache.targets.by(&IndexKey::holds(reason, release)).next()?.meta.name.clone();
+    Some(hold(release, reason, &[holder]))
 }
 
 /// Returns the remedy for a `reason` of `RolledOut`, for the revision that `release` has now.
@@ -216,7 +226,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             "troubleshoot#no-controller-is-running",
         ),
         (_, bootstrap_ready::REPLACED) => (
-            "Use the other management cluster. Only if this one should be in charge again, see what it takes to get the fleet back.",
+            "If there is another management cluster, use that one. If this one was restored, or should be in charge again, apply git, and see what it takes to get the fleet back.",
             "solar-controller recover --dry-run".to_owned(),
             page,
         ),
@@ -225,6 +235,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             "solar-controller recover".to_owned(),
             "restore#recover",
         ),
+        (_, component_version_resolved::LOOKING_UP) => ("Wait for the registry to answer.", trace(), page),
         (_, ready::SUSPENDED) => {
             ("Resume it.", format!("solar-controller resume {}", word(&name.to_string())), page)
         }

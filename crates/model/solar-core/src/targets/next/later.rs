@@ -64,8 +64,9 @@ pub(super) fn hold_differing(facts: &Facts<'_>, all: &mut [Bound<'_>], timers: &
 fn await_others(facts: &Facts<'_>, bound: &mut Bound<'_>, timers: &mut Timers) {
     let release = bound.release;
     if bound.last.is_none() && !bound.is_held() && facts.fleet.is_held_elsewhere_after_restore(release) {
-        let message =
-            format!("Release {release} waits until its other Targets are recovered, and no longer hold it");
+        let message = format!(
+            "Release {release} waits until its other Targets are recovered, and no longer hold it. It follows within a minute of that"
+        );
         bound.outcome = NextEntry::Hold(Cause::Waits, message);
         timers.wake_after(ASK_OTHERS_AFTER);
     }

@@ -146,8 +146,9 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
 }
 
 /// Why a Target that another management cluster has taken over changes nothing.
-const REPLACED: &str = "Another management cluster is in charge of this cluster, so this Target pushes and deletes nothing. Use that \
-                        one, or run `solar-controller recover` here to take the fleet back";
+const REPLACED: &str = "Another management cluster is in charge of this cluster, or this one is back from a backup that is older \
+                        than its last `recover`. So this Target pushes and deletes nothing. To take the fleet back, apply git, and \
+                        then run `solar-controller recover` here";
 /// Why an outdated Target changes nothing.
 pub(crate) const OUTDATED: &str = "The registry has a later chart than this Target knows, as after a restore, so it changes nothing. \
                                    Apply git, and then run `solar-controller recover`";
