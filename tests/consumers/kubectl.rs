@@ -493,8 +493,8 @@ fn apply_delivers_the_example_repository_to_dev_as_the_readme_shows() {
 
 /// GitOps tools apply the same manifests every few minutes.
 fn assert_no_effect_of_applying_again(installation: &Installation) {
-    let apply = || {
-        for example in EXAMPLES {
+    let apply = |examples: &[&str]| {
+        for example in examples {
             let file = installation.example(example);
             let apply = ["apply", "--server-side", "--force-conflicts", "--field-manager=gitops", "-f"];
             installation.ok(&[&apply[..], &[file.to_str().unwrap()]].concat());
@@ -507,12 +507,14 @@ fn assert_no_effect_of_applying_again(installation: &Installation) {
         let tasks = installation.ok(&["get", "rendertasks", "-n", "fleet", "-o", path]);
         tasks.lines().filter(|task| !task.ends_with(" lab")).map(str::to_owned).collect::<Vec<_>>()
     };
+    // The deleted Target would hold web-next, if that differed from what it finds when it returns.
+    apply(&["03-targets.yaml"]);
     // Reverts the change of web-next.
-    apply();
+    apply(&EXAMPLES);
     let before = tasks();
     installation.ok(&["delete", "target", "lab", "-n", "fleet", "--timeout=2m"]);
     // When this Target is ready again, the controller has seen the other objects, too.
-    apply();
+    apply(&EXAMPLES);
     assert_eq!(tasks(), before);
 }
 

@@ -160,6 +160,9 @@ impl World {
                 self.recover_if_asked().await;
                 self.accept_restores().await;
                 self.replace_withdrawn_version().await;
+            } else if self.second + PATIENCE / 2 >= limit {
+                // An outdated Target ignores confirmations, so repeating them never leads to calm.
+                self.recover_if_asked().await;
             }
             self.delete_orphans().await;
             for chart in ALL {
