@@ -32,8 +32,25 @@ const VERSION_SEEDS: &[u64] = &[
 /// The same for the story of limits.
 const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 16, 1000, 1_799_182_985_029];
 /// The same for the story of recovery.
-const RECOVERY_SEEDS: &[u64] =
-    &[0, 1, 2, 8, 26, 28, 42, 78, 179, 306, 2_000_122, 3_000_306, 3_000_552, 3_000_763, 3_000_793, 4_001_399];
+const RECOVERY_SEEDS: &[u64] = &[
+    0,
+    1,
+    2,
+    8,
+    26,
+    28,
+    42,
+    78,
+    179,
+    306,
+    2_000_122,
+    3_000_306,
+    3_000_552,
+    3_000_763,
+    3_000_793,
+    4_001_399,
+    1_799_505_997_006,
+];
 /// The same for the story of takeovers.
 const TAKEOVER_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5, 6, 7];
 /// The same for the story of a rebuild.
