@@ -89,9 +89,9 @@ fn rendering_continues_after_an_outage_of_the_api_server() {
     gate.until_held(&cluster, &program.log, 1);
     let servers = &cluster.api_server().processes;
     servers.api.kill();
+    until_logged(&cluster, &program.log, "all actors wait until every kind is listed again");
     // The pushes end during the outage of the API server.
     gate.open(&cluster);
-    until_logged(&cluster, &program.log, "a reconcile failed");
     until_logged(&cluster, &program.log, "Connection refused");
     assert_eq!(program.probe("/healthz").0, 200);
     servers.start_api();
