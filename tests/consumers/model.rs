@@ -366,6 +366,11 @@ fn upgrading_from_template_7_keeps_every_object_and_makes_no_helm_revision_of_a_
     upgrade_from("template-7");
 }
 
+#[test]
+fn upgrading_from_template_8_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
+    upgrade_from("template-8");
+}
+
 /// Each wait has a deadline below Flux's timeout of five minutes. With `--nocapture`, it prints the figures for
 /// docs/reference/performance.md.
 #[test]

@@ -13,8 +13,16 @@ use serde_json::{Value, json};
 pub const HOST: &str = "charts.test";
 
 /// The folders with the same fleet from each earlier template. They are named like the namespace of their objects.
-pub const FLEETS: [&str; 7] =
-    ["template-1", "template-2", "template-3", "template-4", "template-5", "template-6", "template-7"];
+pub const FLEETS: [&str; 8] = [
+    "template-1",
+    "template-2",
+    "template-3",
+    "template-4",
+    "template-5",
+    "template-6",
+    "template-7",
+    "template-8",
+];
 
 /// How much of the old objects the API server has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,9 +92,10 @@ pub async fn create_objects(folder: &str, client: &kube::Client, which: Objects)
         let path = collection(&kind, folder);
         let created = send(client, Method::POST, &path, &object).await;
         let [old, new] = [&uid, &created["metadata"]["uid"]].map(|uid| uid.as_str().unwrap().to_owned());
-        // The status of a rollout names its own Release.
-        let status =
-            status.map(|it| serde_json::from_str::<Value>(&it.to_string().replace(&old, &new)).unwrap());
+        // The status of a rollout names its own Release. The writer stays, because the charts record it.
+        let (of_writer, of_new_writer) = (format!(r#""writer":"{old}"#), format!(r#""writer":"{new}"#));
+        let status = status.map(|it| it.to_string().replace(&old, &new).replace(&of_new_writer, &of_writer));
+        let status = status.map(|it| serde_json::from_str::<Value>(&it).unwrap());
         uids.push((old, new));
         if let Some(status) = status.filter(|_| which == Objects::Stored) {
             let path = format!("{path}/{}/status", object["metadata"]["name"].as_str().unwrap());
