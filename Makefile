@@ -106,22 +106,35 @@ chart: ## Copy the CRDs, the alerts and the dashboard into the Helm chart, and u
 	cp deploy/monitoring/prometheus-rule.yaml deploy/monitoring/dashboard.json deploy/checks/checks.yaml $(CHART)/files
 	UPDATE_DOCS=1 $(CARGO) test -q $(ALL_TIERS) --test main -- the_readme_of_the_chart
 
-# Only the command line sets it, because many CI systems have a variable of this name.
+# Only the command line sets these two, because many CI systems have variables with their names.
 STAGE :=
+# The machines that run the image, separated by commas. It is not that of this machine, because a Mac builds for clusters, too.
+PLATFORM := linux/amd64
 # docker, podman, or crane, which needs no container engine.
 CONTAINER_TOOL ?= $(firstword $(foreach tool,docker podman,$(if $(shell command -v $(tool)),$(tool))) crane)
+COMMA := ,
+BUILD_IMAGE = --file deploy/Dockerfile --platform '$(PLATFORM)' $(if $(STAGE),--target $(STAGE) )--build-arg SOLAR_BUILD_COMMIT=$(SOLAR_BUILD_COMMIT)
 image: export SOLAR_BUILD_COMMIT ?= $(shell git rev-parse HEAD 2>/dev/null)
-image: ## Build the image and push it: make image IMAGE=registry.example.com/platform/solar-controller:0.1.0; STAGE=pipeline builds the one for pipelines
+image: ## Build the image and push it: make image IMAGE=registry.example.com/platform/solar-controller:0.1.0; STAGE=pipeline builds the one for pipelines, and PLATFORM=linux/amd64,linux/arm64 one for both
 	@case '$(IMAGE)' in *[.:]*/* | localhost/*) ;; *) \
 		echo 'Set IMAGE to a name in your registry, such as registry.example.com/platform/solar-controller:0.1.0' >&2; exit 2 ;; esac
 ifeq ($(CONTAINER_TOOL),crane)
 	@test -z '$(STAGE)' || { echo 'STAGE=$(STAGE) needs docker or podman' >&2; exit 2; }
+	@test '$(PLATFORM)' = "linux/$$(uname -m | sed 's/x86_64/amd64/; s/aarch64/arm64/')" || \
+		{ echo "PLATFORM=$(PLATFORM) needs docker or podman, because this machine is $$(uname -m)" >&2; exit 2; }
 	@command -v crane >/dev/null || tests/tools/build.sh build crane
 	$(CARGO) build --profile dist --locked --package solar-controller --no-default-features --features otlp
 	deploy/image.sh '$(or $(CARGO_TARGET_DIR),target)/dist/solar-controller' '$(IMAGE)'
-else
-	$(CONTAINER_TOOL) build --file deploy/Dockerfile $(if $(STAGE),--target $(STAGE) )--build-arg SOLAR_BUILD_COMMIT=$(SOLAR_BUILD_COMMIT) --tag '$(IMAGE)' .
+else ifeq ($(findstring $(COMMA),$(PLATFORM)),)
+	$(CONTAINER_TOOL) build $(BUILD_IMAGE) --tag '$(IMAGE)' .
 	$(CONTAINER_TOOL) push '$(IMAGE)'
+else ifeq ($(notdir $(CONTAINER_TOOL)),podman)
+	@# A build adds to an existing list.
+	@$(CONTAINER_TOOL) manifest rm '$(IMAGE)' >/dev/null 2>&1 || true
+	$(CONTAINER_TOOL) build $(BUILD_IMAGE) --manifest '$(IMAGE)' .
+	$(CONTAINER_TOOL) manifest push --all '$(IMAGE)' 'docker://$(IMAGE)'
+else
+	$(CONTAINER_TOOL) buildx build $(BUILD_IMAGE) --tag '$(IMAGE)' --push .
 endif
 
 bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, applications, hostile input, export and import, build, plan, ui, memory of the cache

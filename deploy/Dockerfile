@@ -1,22 +1,25 @@
 # `make image` builds it from the root of the repository.
-FROM rust:1.95-bookworm AS source
+FROM rust:1.95-trixie AS source
 WORKDIR /src
 COPY . .
 
 # `plan` without a cluster needs the feature `dev`.
 FROM source AS build-pipeline
 ARG SOLAR_BUILD_COMMIT
+# The published images, which become the defaults of `init`.
+ARG SOLAR_BUILD_IMAGE
+ARG SOLAR_BUILD_PIPELINE_IMAGE
 RUN cargo build --profile dist --locked --package solar-controller --features dev
 
 # The versions that the tests use. Others can give a folder's chart another hash, and so start a rollout.
-FROM golang:1.26-bookworm AS tools
+FROM golang:1.26-trixie AS tools
 COPY tests/tools /src
 ENV CGO_ENABLED=0
 RUN go -C /src/registry build -trimpath -ldflags='-s -w' -o /out/helm helm.sh/helm/v3/cmd/helm \
  && go -C /src/kustomize build -trimpath -ldflags='-s -w' -o /out/kustomize sigs.k8s.io/kustomize/kustomize/v5
 
 # For the jobs of a pipeline: `make image STAGE=pipeline`. Runners expect root, and no entrypoint.
-FROM debian:bookworm-slim AS pipeline
+FROM debian:trixie-slim AS pipeline
 RUN apt-get update \
  && apt-get install --yes --no-install-recommends ca-certificates curl git jq openssh-client tzdata \
  && rm -rf /var/lib/apt/lists/*
@@ -30,7 +33,7 @@ RUN cargo build --profile dist --locked --package solar-controller --no-default-
 
 # The controller's image is the default, so it must stay last.
 # No shell and no package manager; user 65532.
-FROM gcr.io/distroless/cc-debian12:nonroot
+FROM gcr.io/distroless/cc-debian13:nonroot AS controller
 COPY --from=build /src/target/dist/solar-controller /solar-controller
 # The allocator returns memory immediately, so the process needs less of it, with the same CPU time.
 ENV MIMALLOC_PURGE_DELAY=0

@@ -16,21 +16,29 @@ jobs:
     outputs:
       image: ${{ steps.names.outputs.image }}
       charts: ${{ steps.names.outputs.charts }}
+      version: ${{ steps.names.outputs.version }}
     steps:
       - id: names
         name: Derive the names
         run: |
-          echo "image=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
-          echo "charts=ghcr.io/${GITHUB_REPOSITORY,,}/charts" >>"$GITHUB_OUTPUT"
+          {
+            echo "image=ghcr.io/${GITHUB_REPOSITORY,,}"
+            echo "charts=ghcr.io/${GITHUB_REPOSITORY,,}/charts"
+            echo "version=${GITHUB_REF_NAME#v}"
+          } >>"$GITHUB_OUTPUT"
 
-  # One image for each architecture, built on a machine of that architecture.
+  # Both images for each architecture, built on a machine of that architecture.
   image:
     needs: names
     strategy:
       matrix:
+        stage: [controller, pipeline]
+        architecture: [amd64, arm64]
         include:
-          - { platform: linux/amd64, runner: ubuntu-24.04 }
-          - { platform: linux/arm64, runner: ubuntu-24.04-arm }
+          - { stage: controller, path: "" }
+          - { stage: pipeline, path: /pipeline }
+          - { architecture: amd64, runner: ubuntu-24.04 }
+          - { architecture: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
     permissions: { contents: read, packages: write }
     steps:
@@ -47,20 +55,24 @@ jobs:
         with:
           context: .
           file: deploy/Dockerfile
-          build-args: SOLAR_BUILD_COMMIT=${{ github.sha }}
-          platforms: ${{ matrix.platform }}
-          outputs: type=image,name=${{ needs.names.outputs.image }},push-by-digest=true,name-canonical=true,push=true
+          target: ${{ matrix.stage }}
+          build-args: |
+            SOLAR_BUILD_COMMIT=${{ github.sha }}
+            SOLAR_BUILD_IMAGE=${{ needs.names.outputs.image }}:${{ needs.names.outputs.version }}
+            SOLAR_BUILD_PIPELINE_IMAGE=${{ needs.names.outputs.image }}/pipeline:${{ needs.names.outputs.version }}
+          platforms: linux/${{ matrix.architecture }}
+          outputs: type=image,name=${{ needs.names.outputs.image }}${{ matrix.path }},push-by-digest=true,name-canonical=true,push=true
           provenance: mode=max
           sbom: true
       - name: Keep the digest
-        env: { DIGEST: "${{ steps.build.outputs.digest }}" }
-        run: mkdir digests && touch "digests/${DIGEST#sha256:}"
+        env: { DIGEST: "${{ steps.build.outputs.digest }}", STAGE: "${{ matrix.stage }}" }
+        run: mkdir -p "digests/$STAGE" && touch "digests/$STAGE/${DIGEST#sha256:}"
       - uses: actions/upload-artifact@v4
-        with: { name: "digest-${{ matrix.runner }}", path: digests }
+        with: { name: "digest-${{ matrix.stage }}-${{ matrix.architecture }}", path: digests }
 
   # The archives contain the whole program, with `dev`. Ubuntu 22.04 has a C library that most distributions can use.
   archive:
-    needs: image
+    needs: [names, image]
     strategy:
       matrix:
         include:
@@ -73,7 +85,10 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: cargo build --profile dist --locked --package solar-controller --features otlp
-        env: { SOLAR_BUILD_COMMIT: "${{ github.sha }}" }
+        env:
+          SOLAR_BUILD_COMMIT: ${{ github.sha }}
+          SOLAR_BUILD_IMAGE: ${{ needs.names.outputs.image }}:${{ needs.names.outputs.version }}
+          SOLAR_BUILD_PIPELINE_IMAGE: ${{ needs.names.outputs.image }}/pipeline:${{ needs.names.outputs.version }}
       - name: Pack the program
         env: { TARGET: "${{ matrix.target }}" }
         run: |
@@ -106,12 +121,17 @@ jobs:
       - uses: docker/login-action@v3
         with: { registry: ghcr.io, username: "${{ github.actor }}", password: "${{ github.token }}" }
       - uses: sigstore/cosign-installer@v3
-      - name: Publish and sign the image
+      - name: Publish and sign the images
         run: |
-          tag=$IMAGE:${GITHUB_REF_NAME#v}
-          (cd digests && docker buildx imagetools create -t "$tag" $(printf "$IMAGE@sha256:%s " *))
-          digest=$(docker buildx imagetools inspect "$tag" --format '{{.Manifest.Digest}}')
-          cosign sign --yes --recursive "$IMAGE@$digest"
+          publish() { # stage repository
+            local tag=$2:${GITHUB_REF_NAME#v} parts=() file digest
+            for file in "digests/$1"/*; do parts+=("$2@sha256:${file##*/}"); done
+            docker buildx imagetools create -t "$tag" "${parts[@]}"
+            digest=$(docker buildx imagetools inspect "$tag" --format '{{.Manifest.Digest}}')
+            cosign sign --yes --recursive "$2@$digest"
+          }
+          publish controller "$IMAGE"
+          publish pipeline "$IMAGE/pipeline"
       - name: Point the chart at the image and the runbooks
         run: |
           sed -i -e "s|^  repository: solar-controller$|  repository: $IMAGE|" \

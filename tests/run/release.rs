@@ -76,10 +76,16 @@ fn all_published_names_come_from_the_repository_of_the_workflow() {
     let folder = tempfile::tempdir().unwrap();
     let repository = ("GITHUB_REPOSITORY", "Acme/Solar");
     assert!(
-        run("Derive the names", folder.path(), &[repository, ("GITHUB_OUTPUT", "names")]).status.success()
+        run(
+            "Derive the names",
+            folder.path(),
+            &[repository, ("GITHUB_OUTPUT", "names"), ("GITHUB_REF_NAME", "v1.2.3")]
+        )
+        .status
+        .success()
     );
     let names = fs::read_to_string(folder.path().join("names")).unwrap();
-    assert_eq!(names, "image=ghcr.io/acme/solar\ncharts=ghcr.io/acme/solar/charts\n");
+    assert_eq!(names, "image=ghcr.io/acme/solar\ncharts=ghcr.io/acme/solar/charts\nversion=1.2.3\n");
 
     let values = "deploy/helm/solar-controller/values.yaml";
     fs::create_dir_all(folder.path().join(values).parent().unwrap()).unwrap();
@@ -95,6 +101,69 @@ fn all_published_names_come_from_the_repository_of_the_workflow() {
         serde_saphyr::from_str(&fs::read_to_string(folder.path().join(values)).unwrap()).unwrap();
     assert_eq!(values["image"]["repository"], "ghcr.io/acme/solar");
     assert_eq!(values["metrics"]["runbookBaseURL"], "https://git.example.com/Acme/Solar/blob/v1.2.3/docs");
+}
+
+#[test]
+fn both_images_are_published_for_both_architectures_under_the_names_that_the_programs_know() {
+    let folder = tempfile::tempdir().unwrap();
+    for file in ["controller/a", "controller/b", "pipeline/c", "pipeline/d"] {
+        let file = folder.path().join("digests").join(file);
+        fs::create_dir_all(file.parent().unwrap()).unwrap();
+        fs::write(file, "").unwrap();
+    }
+    let echo = r#"() { [ "$3" = inspect ] && echo sha256:all || echo "$@"; }"#;
+    let variables = [
+        ("BASH_FUNC_docker%%", echo),
+        ("BASH_FUNC_cosign%%", echo),
+        ("IMAGE", "r/s"),
+        ("GITHUB_REF_NAME", "v1"),
+    ];
+    let expected = "buildx imagetools create -t r/s:1 r/s@sha256:a r/s@sha256:b\nsign --yes --recursive r/s@sha256:all\n\
+                    buildx imagetools create -t r/s/pipeline:1 r/s/pipeline@sha256:c r/s/pipeline@sha256:d\n\
+                    sign --yes --recursive r/s/pipeline@sha256:all\n";
+    assert_eq!(
+        String::from_utf8(run("Publish and sign the images", folder.path(), &variables).stdout).unwrap(),
+        expected
+    );
+    let builds: Vec<_> =
+        steps().iter().map(Value::to_string).filter(|it| it.contains("SOLAR_BUILD_COMMIT")).collect();
+    let names = [
+        "outputs.image }}:${{ needs.names.outputs.version",
+        "outputs.image }}/pipeline:${{ needs.names.outputs.version",
+    ];
+    assert!(
+        builds.len() == 2 && builds.iter().all(|it| names.iter().all(|name| it.contains(name))),
+        "{builds:?}"
+    );
+}
+
+#[test]
+fn actionlint_passes_all_workflows() {
+    let Some(actionlint) = test_bed::tool("actionlint") else { return };
+    for folder in [".github/workflows", "examples/repository/.github/workflows"] {
+        let files = fs::read_dir(root().join(folder)).unwrap().map(|it| it.unwrap().path());
+        let output = Command::new(&actionlint).args(files).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
+    }
+}
+
+#[test]
+fn make_image_builds_one_image_for_several_platforms() {
+    let folder = tempfile::tempdir().unwrap();
+    let both = "--platform linux/amd64,linux/arm64";
+    for (tool, parts) in [
+        ("docker", ["buildx build", both, "--push"]),
+        ("podman", ["--manifest", both, "manifest push --all"]),
+    ] {
+        let tool = folder.path().join(tool);
+        std::os::unix::fs::symlink("/bin/echo", &tool).unwrap();
+        let mut make = Command::new("make");
+        make.args(["--silent", "image", "IMAGE=r.example/c:1", "PLATFORM=linux/amd64,linux/arm64"]);
+        let output =
+            make.arg(format!("CONTAINER_TOOL={}", tool.display())).current_dir(root()).output().unwrap();
+        let said = String::from_utf8(output.stdout).unwrap();
+        assert!(output.status.success() && parts.iter().all(|it| said.contains(it)), "{said}");
+    }
 }
 
 #[test]
@@ -117,7 +186,7 @@ fn make_image_only_pushes_to_a_registry_that_the_user_names() {
         ]);
         let output = make.current_dir(root()).output().unwrap();
         let commands = format!(
-            "build --file deploy/Dockerfile --build-arg SOLAR_BUILD_COMMIT=0123abcd --tag {image} .\npush {image}\n"
+            "build --file deploy/Dockerfile --platform linux/amd64 --build-arg SOLAR_BUILD_COMMIT=0123abcd --tag {image} .\npush {image}\n"
         );
         let expected = (is_pushed, if is_pushed { commands } else { String::new() });
         assert_eq!((output.status.success(), String::from_utf8(output.stdout).unwrap()), expected, "{image}");

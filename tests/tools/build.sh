@@ -13,7 +13,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 # Each module has one folder, named after the hash of its go.mod. Programs in it are always complete.
-MODULES=(etcd kubernetes registry flux crds argo-cd crane oauth2-proxy kustomize)
+MODULES=(etcd kubernetes registry flux crds argo-cd crane oauth2-proxy kustomize actionlint)
 # Without HOME, the shell looks up the home directory; Go needs the variable, too.
 [ -n "${HOME:-}" ] || { unset HOME && export HOME=~; }
 cache=${SOLAR_TOOLS_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/solar-controller/tools}
@@ -49,7 +49,7 @@ parts_of() { # module
     flux) echo source-controller source-controller-crds kustomize-controller kustomize-controller-crds sops age-keygen ;;
     crds) echo helm-controller-crds ;;
     argo-cd) echo application-crd.yaml applicationset-crd.yaml ;;
-    crane | oauth2-proxy | kustomize) echo "$1" ;;
+    crane | oauth2-proxy | kustomize | actionlint) echo "$1" ;;
     esac
 }
 
@@ -100,6 +100,7 @@ make_part() { # part target
     helm) go_build "$2" helm.sh/helm/v3/cmd/helm ;;
     registry) go_build "$2" github.com/distribution/distribution/v3/cmd/registry ;;
     crane) go_build "$2" github.com/google/go-containerregistry/cmd/crane ;;
+    actionlint) go_build "$2" github.com/rhysd/actionlint/cmd/actionlint ;;
     kustomize) go_build "$2" sigs.k8s.io/kustomize/kustomize/v5 ;;
     oauth2-proxy) go_build "$2" github.com/oauth2-proxy/oauth2-proxy/v7 ;;
     sops) go_build "$2" github.com/getsops/sops/v3/cmd/sops ;;

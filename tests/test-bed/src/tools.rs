@@ -6,7 +6,8 @@ use std::sync::OnceLock;
 
 /// The programs that [`tool`] can find, besides `jq`, `kustomize`, `prometheus`, `prometheus-alertmanager`, those for SOPS, and the
 /// optional `helm-controller`.
-pub const PROGRAMS: [&str; 14] = [
+pub const PROGRAMS: [&str; 15] = [
+    "actionlint",
     "etcd",
     "kube-apiserver",
     "kube-controller-manager",
