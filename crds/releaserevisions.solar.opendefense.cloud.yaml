@@ -182,6 +182,11 @@ spec:
                     - CreateReplace
                     nullable: true
                     type: string
+                  disableSchemaValidation:
+                    description: >-
+                      Whether Helm skips the chart's `values.schema.json`. A schema that refers to
+                      other documents needs this.
+                    type: boolean
                   disableWait:
                     description: >-
                       Whether Helm skips the wait for the workload's objects, for a chart whose

@@ -83,6 +83,27 @@ fn an_object_of_another_owner_is_only_taken_with_take_ownership() {
 }
 
 #[test]
+fn a_chart_whose_schema_cannot_be_loaded_is_installed_once_its_release_skips_that() {
+    let Some(story) = Story::new("schema") else { return };
+    let schema = json!({ "properties": { "name": { "$ref": format!("http://127.0.0.1:{}/name.json", test_bed::free_port()) } } });
+    let metadata = json!({ "apiVersion": "v2", "name": "strict", "version": "1.0.0" }).to_string();
+    let package = test_support::components::tgz(&[
+        ("strict/Chart.yaml", metadata.as_bytes()),
+        ("strict/values.schema.json", schema.to_string().as_bytes()),
+        ("strict/templates/map.yaml", b"apiVersion: v1\nkind: ConfigMap\nmetadata: {name: strict}\n"),
+    ]);
+    let chart = oci_registry::Artifact::chart(metadata, package, &std::collections::BTreeMap::new());
+    story.publish(async |it| it.client.push(&it.endpoint, "apps/strict", "1.0.0", &chart).await.unwrap());
+    story.create_version("strict", "strict", "1.0.0");
+    let _agent =
+        deliver(&story, json!({ "componentVersionRef": { "name": "strict" }, "values": { "name": "a" } }));
+    until_failed(&story, "schema");
+    story.edit("Release", "web", json!({ "helm": { "disableSchemaValidation": true } }));
+    story.until_installed_is("Release", "web", "UpToDate");
+    assert!(in_apps(&story, "ConfigMap").iter().any(|it| it["metadata"]["name"] == "strict"));
+}
+
+#[test]
 fn a_failed_test_keeps_the_workload_and_names_the_field_that_turns_tests_off() {
     let Some(mut story) = Story::new("chart-test") else { return };
     story.play("failing-test:1.0.0", Behaviour::Crashing);

@@ -142,6 +142,34 @@ fn an_overlay_changes_its_own_targets_and_a_missing_variant_is_an_error() {
 }
 
 #[test]
+fn a_schema_that_refers_elsewhere_needs_the_field_that_skips_it_and_is_never_fetched() {
+    let Some(repository) = fleet() else { return };
+    let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    chart(&repository, &config_map("web", "count: '{{ .Values.count }}'"));
+    name(&repository, "web", json!({ "values": { "count": 1 } }));
+    repository.commit("Begin");
+    let elsewhere = json!({ "$ref": format!("http://{}/count.json", server.local_addr().unwrap()) });
+    for (count, is_skipped) in
+        [(&elsewhere, false), (&elsewhere, true), (&json!({ "type": "integer" }), true)]
+    {
+        repository.write("app/values.schema.json", json!({ "properties": { "count": count } }).to_string());
+        name(
+            &repository,
+            "web",
+            json!({ "values": { "count": "two" }, "helm": { "disableSchemaValidation": is_skipped } }),
+        );
+        let (said, advice) = (plan(&repository, "--render"), "set spec.helm.disableSchemaValidation");
+        if is_skipped {
+            said.is(1, &["two"]).lacks(advice);
+        } else {
+            said.is(1, &["two", advice]);
+        }
+    }
+    server.set_nonblocking(true).unwrap();
+    assert!(server.accept().is_err(), "the reference was fetched");
+}
+
+#[test]
 fn what_would_fail_on_a_cluster_is_an_error_and_its_correction_is_not() {
     let Some(repository) = fleet() else { return };
     chart(&repository, &config_map("web", r#"text: '{{ required "needs a text" .Values.text }}'"#));

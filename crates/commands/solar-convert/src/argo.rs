@@ -212,6 +212,9 @@ fn chart(
     }
     application.helm("releaseName", name);
     application.helm("crds", if helm["skipCrds"] == true { "Skip" } else { "CreateReplace" });
+    if helm["skipSchemaValidation"] == true {
+        application.helm("disableSchemaValidation", true);
+    }
     if is_set(&helm["namespace"]) && helm["namespace"] != application.spec["targetNamespace"] {
         application.set_aside(
             "spec.source.helm.namespace differs from its destination. A Release has one namespace for both",

@@ -39,6 +39,7 @@ pub const HELM_RELEASE: Table = &[
          dependsOn.name dependsOn.namespace driftDetection.mode driftDetection.ignore healthCheckExprs \
          install.crds install.skipCRDs install.disableWait install.timeout install.serverSideApply upgrade.crds \
          upgrade.disableWait upgrade.timeout upgrade.serverSideApply test.enable test.timeout waitStrategy.name \
+         install.disableSchemaValidation upgrade.disableSchemaValidation \
          postRenderStrategy postRenderers.kustomize.patches postRenderers.kustomize.patchesStrategicMerge \
          postRenderers.kustomize.patchesJson6902",
     ),
@@ -55,9 +56,8 @@ pub const HELM_RELEASE: Table = &[
     ),
     (Noted("Helm waits for Jobs"), "install.disableWaitForJobs upgrade.disableWaitForJobs"),
     (
-        Noted("Helm validates the values and the objects"),
-        "install.disableOpenAPIValidation install.disableSchemaValidation upgrade.disableOpenAPIValidation \
-         upgrade.disableSchemaValidation",
+        Noted("Helm validates the objects"),
+        "install.disableOpenAPIValidation upgrade.disableOpenAPIValidation",
     ),
     (Noted("The hooks of the chart run when it is uninstalled"), "uninstall.disableHooks"),
     (
@@ -124,7 +124,7 @@ pub const APPLICATION: Table = &[
          source.kustomize.commonAnnotations ignoreDifferences.group ignoreDifferences.kind ignoreDifferences.name \
          ignoreDifferences.namespace ignoreDifferences.jsonPointers syncPolicy.automated.enabled \
          syncPolicy.automated.prune syncPolicy.automated.selfHeal syncPolicy.syncOptions \
-         syncPolicy.managedNamespaceMetadata.labels",
+         syncPolicy.managedNamespaceMetadata.labels source.helm.skipSchemaValidation",
     ),
     (
         Harmless,
@@ -132,7 +132,6 @@ pub const APPLICATION: Table = &[
          source.helm.passCredentials source.kustomize.forceCommonLabels source.kustomize.forceCommonAnnotations \
          source.kustomize.apiVersions source.kustomize.kubeVersion syncPolicy.retry syncPolicy.automated.allowEmpty",
     ),
-    (Noted("Helm validates the values and the objects"), "source.helm.skipSchemaValidation"),
     (Noted("`build` runs the kustomize on its PATH"), "source.kustomize.version"),
     (
         Noted("The namespace keeps these, but a new one does not get them"),

@@ -97,6 +97,9 @@ fn settings(application: &mut Application<'_>) {
     if install["serverSideApply"] == false || upgrade["serverSideApply"] == "disabled" {
         application.spec["helm"]["serverSideApply"] = json!(false);
     }
+    if install["disableSchemaValidation"] == true || upgrade["disableSchemaValidation"] == true {
+        application.helm("disableSchemaValidation", true);
+    }
     let mut drift = json!({ "mode": text_or(&spec["driftDetection"]["mode"], "disabled") });
     put(&mut drift, "ignore", spec["driftDetection"]["ignore"].clone());
     application.helm("driftDetection", drift);

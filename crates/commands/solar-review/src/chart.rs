@@ -79,7 +79,6 @@ impl Chart {
                 "what its chart only does in an upgrade",
             ),
             (calls("APIVersions"), "which kinds the cluster has, beyond --api-versions"),
-            (has_remote_schema, "its schema, which refers to other documents"),
         ];
         let title = format!("{name} {version}");
         let mut versions =

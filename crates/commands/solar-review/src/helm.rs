@@ -7,7 +7,7 @@ use serde_json::Value;
 use crate::program::{Failure, Workplace, parse};
 
 /// The newest version of Kubernetes for which a chart is rendered if the cluster's is not known.
-const NEWEST_KUBERNETES: &str = "1.34.0";
+const NEWEST_KUBERNETES: &str = "1.37.0";
 /// The oldest one.
 pub const OLDEST_KUBERNETES: &str = "1.31.0";
 /// A schema could make Helm fetch any address.

@@ -69,7 +69,10 @@ pub(crate) async fn objects(
         .map(|path| format!("--set-string={path}={FROM_CLUSTER}"))
         .chain(extras.parameters.iter().map(|[flag, name, value]| format!("{flag}={name}={value}")))
         .chain(kinds.iter().chain([&faults::built_in()]).map(|kind| format!("--api-versions={kind}")))
-        .chain(chart.has_remote_schema.then(|| SKIP_SCHEMA.to_owned()))
+        .chain(
+            (chart.has_remote_schema || settings.helm.disable_schema_validation)
+                .then(|| SKIP_SCHEMA.to_owned()),
+        )
         .chain(is_upgrade.then(|| "--is-upgrade".to_owned()))
         .collect();
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();

@@ -88,6 +88,9 @@ fn finding(gap: &Gap, is_new: bool) -> JobResult {
     }
 }
 
+const REMOTE_SCHEMA: &str = "its schema refers to other documents, so the values are not checked here. Flux 2.10.2 refuses such a chart, \
+                             and so does a cluster that cannot fetch them: set spec.helm.disableSchemaValidation";
+
 /// What is not seen if a workload gains an object that Helm would keep.
 const LEFT_BEHIND: &str = "whether an earlier workload has left one of its new objects on the cluster, such as a Namespace. \
                            Helm would refuse that without spec.helm.takeOwnership";
@@ -214,6 +217,12 @@ impl Reviewer<'_> {
         let mut faults = faults.unwrap_or_default();
         if let Some((new, settings)) = new.zip(settings) {
             faults.warnings.extend(secrets::untried(&objects, new, &settings.helm));
+        }
+        if chart_after
+            .zip(settings)
+            .is_some_and(|(chart, it)| chart.has_remote_schema && !it.helm.disable_schema_validation)
+        {
+            faults.warnings.insert(REMOTE_SCHEMA.to_owned());
         }
         let remedy = match earlier.zip(settings) {
             Some((earlier, settings)) if earlier.helm.patches != settings.helm.patches => Remedy::Patch,

@@ -156,6 +156,9 @@ pub struct HelmSettings {
     /// Whether Helm skips the wait for the workload's objects, for a chart whose objects never all become ready.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub disable_wait: bool,
+    /// Whether Helm skips the chart's `values.schema.json`. A schema that refers to other documents needs this.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disable_schema_validation: bool,
     /// How Helm's wait and the reports judge custom resources. It needs Flux 2.8 or newer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]

@@ -65,7 +65,7 @@ sound_flux() {
   case ${version%%[-+]*} in
   2.[0-5].*) fail "Releases need Flux 2.6 or newer, and $context has $version. Upgrade it." ;;
   2.7.[0-4]) fail "Flux $version on $context lets the status of a failing Release grow without end. Upgrade it to 2.7.5 or newer." ;;
-  2.8.[0-2]) fail "Flux $version on $context can fail to render the chart of a Release. Upgrade it to 2.8.3 or newer." ;;
+  2.8.[0-2]) fail "Flux $version on $context can fail to render the chart of a Release. Upgrade it to 2.9.3 or newer." ;;
   esac
 }
 
@@ -74,7 +74,7 @@ flux_2_8() {
   local field
   field=$(cluster get customresourcedefinitions helmreleases.helm.toolkit.fluxcd.io \
     -o 'jsonpath={.spec.versions[*].schema.openAPIV3Schema.properties.spec.properties.healthCheckExprs.type}')
-  [ -n "$field" ] || fail "These Releases need Flux 2.8, which $context lacks: $*. Upgrade it to 2.8.3 or newer."
+  [ -n "$field" ] || fail "These Releases need Flux 2.8, which $context lacks: $*. Upgrade it to 2.9.3 or newer."
 }
 
 # NAMESPACE NAME: fails if a new Registry names this pull secret, and Flux cannot read it as the login for an OCIRepository.

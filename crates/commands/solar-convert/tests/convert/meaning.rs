@@ -70,6 +70,24 @@ fn the_legacy_wait_is_named_and_sets_custom_resources_aside() {
 }
 
 #[test]
+fn a_skipped_schema_stays_skipped() {
+    let skips = |outcome: Outcome| {
+        assert!(!outcome.report.contains("Helm validates"), "{}", outcome.report);
+        outcome.spec("web")["helm"]["disableSchemaValidation"] == true
+    };
+    for (action, expected) in [("install", true), ("upgrade", true), ("upgrade", false)] {
+        let spec = json!({ action: { "disableSchemaValidation": expected } });
+        assert_eq!(skips(of_helm_release(helm_release("web", spec))), expected, "{action}");
+    }
+    let of_argo =
+        crate::argo::application("web", json!({ "helm": { "skipSchemaValidation": true } }), json!({}));
+    assert!(skips(Outcome::of(
+        &[("hub", vec![of_argo])],
+        &[crate::argo::CHART, ("shop/templates/a.yaml", crate::CONFIG_MAP)]
+    )));
+}
+
+#[test]
 fn health_rules_that_flux_has_not_evaluated_are_left_out() {
     let rules = json!([{ "apiVersion": "example.com/v1", "kind": "Pool", "current": "status.ok" }]);
     for (skips, expected) in [(false, &rules), (true, &Value::Null)] {

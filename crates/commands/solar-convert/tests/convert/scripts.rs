@@ -125,7 +125,7 @@ fn a_version_of_flux_that_cannot_run_the_releases_is_refused() {
         (&plain, "v2.7.10", "", ""),
         (&plain, "v2.5.1", "", "Flux 2.6 or newer"),
         (&plain, "v2.7.4", "", "2.7.5 or newer"),
-        (&plain, "v2.8.2+vendor.1", "array", "2.8.3 or newer"),
+        (&plain, "v2.8.2+vendor.1", "array", "2.9.3 or newer"),
         (&checking, "v2.8.3", "array", ""),
         (&checking, "v2.7.5", "", "need Flux 2.8, which prod lacks: web"),
         (&decrypting, "", "", "need Flux 2.8, which prod lacks: shop"),

@@ -19,7 +19,7 @@ use crate::store::memo::{LARGEST_INPUT, Memo};
 ///
 /// Increase it whenever the bytes change. It is part of the tags of release charts, so every chart is then rendered
 /// again.
-pub const TEMPLATE_VERSION: u32 = 8;
+pub const TEMPLATE_VERSION: u32 = 9;
 
 /// The input of a release chart, without the chart's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -145,6 +145,7 @@ fn excess(limits: &GrantLimits, content: &Content) -> Option<String> {
         // These only decide when the team's own workload counts as installed.
         timeout: _,
         disable_wait: _,
+        disable_schema_validation: _,
         health_check_exprs: _,
     } = helm;
     if let Some(patterns) = &limits.namespaces {

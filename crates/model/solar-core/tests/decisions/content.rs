@@ -33,7 +33,7 @@ fn config() -> api::ReleaseConfig {
 #[test]
 fn cached_objects_and_configuration_have_the_same_hash() {
     let config = config();
-    let expected = "5f96819ed21c66dd68cff79e4091337d91237d8adb4cfaa1492da80b131e24af";
+    let expected = "7a44bea437dd17a97c6048851a31df7c9032251e3f4ebf961a2eb4b255bb1029";
     assert_eq!(content::of_release(&config).to_hex(), expected);
     let secrets = BTreeMap::from([(
         "ghcr.io/charts/web".into(),
@@ -60,7 +60,7 @@ fn a_release_without_values_namespace_or_secret_has_the_hash_of_their_absence() 
     for resource in config.input.resources.values_mut() {
         resource.pull_secret_name = None;
     }
-    let expected = "5bad00cab7af46fdd490aae9b148e0f1be365fb6e967eebc4a256d22e47a6c7e";
+    let expected = "ce5de20bb4535a9b2dba5c028a71dc5c9cbf1234774e049e2315b1c1f4335d05";
     assert_eq!(content::of_release(&config).to_hex(), expected);
 }
 
@@ -135,7 +135,7 @@ fn a_bootstrap_input_is_hashed_by_release_and_userdata() {
         &api::ChartRecord::default(),
         PayloadHash::of_object(None),
     );
-    assert_eq!(hash.to_hex(), "89d7a3007d7021e22bb6f7337ad7c9c800e177dde6c4cd483b3612d7033633a0");
+    assert_eq!(hash.to_hex(), "087b24453d361e4c1100658f1bdb59980cd24e1978aa29a439678122bb7314b4");
     let mut task = support::bootstrap_task_spec();
     task.bootstrap.as_mut().unwrap().input.releases = releases;
     assert_eq!(content::of_task(&task), hash);
@@ -165,7 +165,7 @@ fn a_release_tag_with_a_content_hash_must_fit_its_content() {
     task.release = Some(config());
     task.bootstrap = None;
     for (tag, fits) in
-        [("v0.0.1-5f96819e", true), ("v0.0.9-5f96819e", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
+        [("v0.0.1-7a44bea4", true), ("v0.0.9-7a44bea4", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
     {
         task.tag = tag.into();
         assert_eq!(content::tag_matches_content(&task), fits, "{tag}");

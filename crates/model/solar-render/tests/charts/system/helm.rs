@@ -384,7 +384,7 @@ fn settings_reach_the_helm_release_and_their_text_stays_text() {
         "deletionPolicy": "Keep",
         "helm": {
             "releaseName": "007", "storageNamespace": "no", "timeout": "20m", "test": false, "crds": "Skip",
-            "takeOwnership": true, "serviceAccountName": "null", "namespaceLabels": {"on": "1e3"},
+            "takeOwnership": true, "disableSchemaValidation": true, "serviceAccountName": "null", "namespaceLabels": {"on": "1e3"},
             "driftDetection": drift, "patches": patches,
         },
     }))
@@ -394,8 +394,7 @@ fn settings_reach_the_helm_release_and_their_text_stays_text() {
     let mut spec = of_kind(&objects, "HelmRelease")[0]["spec"].clone();
     assert_eq!(spec["valuesFrom"].take()[3], secret, "it comes last");
     assert_eq!(spec["driftDetection"]["ignore"].as_array_mut().expect("a list").remove(0), ignored_jobs());
-    let action =
-        json!({"crds": "Skip", "disableTakeOwnership": false, "strategy": {"name": "RetryOnFailure"}});
+    let action = json!({"crds": "Skip", "disableSchemaValidation": true, "disableTakeOwnership": false, "strategy": {"name": "RetryOnFailure"}});
     let expected = json!({
         "interval": "10m", "chartRef": {"kind": "OCIRepository", "name": "edge-podinfo"}, "valuesFrom": null,
         "releaseName": "007", "storageNamespace": "no", "targetNamespace": "podinfo", "timeout": "20m",

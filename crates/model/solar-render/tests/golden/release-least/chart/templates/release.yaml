@@ -159,6 +159,9 @@ spec:
     {{- if $helm.disableWait }}
     disableWait: true
     {{- end }}
+    {{- if $helm.disableSchemaValidation }}
+    disableSchemaValidation: true
+    {{- end }}
     disableTakeOwnership: {{ not (or $helm.takeOwnership $facts.adoptsNamespace) }}
     {{- include "solar.onFailedInstall" . | nindent 4 }}
   upgrade:
@@ -168,6 +171,9 @@ spec:
     {{- end }}
     {{- if $helm.disableWait }}
     disableWait: true
+    {{- end }}
+    {{- if $helm.disableSchemaValidation }}
+    disableSchemaValidation: true
     {{- end }}
     disableTakeOwnership: {{ not $helm.takeOwnership }}
     {{- include "solar.onFailedUpgrade" . | nindent 4 }}
