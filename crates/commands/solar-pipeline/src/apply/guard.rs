@@ -87,7 +87,11 @@ pub(super) fn decide(
         });
         let paths = [&guard.paths, &origin.paths]
             .map(|it| format!("the paths {}", Vec::from_iter(it.clone()).join(", ")));
-        for [recorded, now] in [repositories, paths].into_iter().filter(|[recorded, now]| recorded != now) {
+        // A repository can be renamed, or cloned by another address. Its history shows that it is the same.
+        let repositories = (relation != Some(Relation::Contains)).then_some(repositories);
+        for [recorded, now] in
+            repositories.into_iter().chain([paths]).filter(|[recorded, now]| recorded != now)
+        {
             refusals.push(format!(
                 "set {set} comes from {recorded}, so --prune with {now} could delete its other objects: leave out --prune, choose \
                  another --name, or add --allow-other-source if the files have moved"
@@ -122,7 +126,9 @@ mod tests {
             (None, "unrecorded", "Apply"),
             (None, "unrecorded moved prune", "--allow-other-source"),
             (Some(Contains), "moved forked", "Apply"),
-            (Some(Contains), "forked prune", "--allow-other-source"),
+            (Some(Contains), "forked prune", "Apply"),
+            (Some(Contains), "moved forked prune", "the paths a"),
+            (Some(Unknown), "forked prune +history", "--allow-other-source"),
             (Some(Contains), "moved forked prune +source", "Apply"),
         ] {
             let has = |word| words.split(' ').any(|it| it == word);
