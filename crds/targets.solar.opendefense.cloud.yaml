@@ -49,6 +49,71 @@ spec:
           spec:
             description: A cluster on which releases are installed.
             properties:
+              connect:
+                description: >-
+                  The settings that `connect` gives the cluster when it runs. It writes them
+                  here, too.
+                nullable: true
+                properties:
+                  agentImage:
+                    description: "`--agent-image`."
+                    nullable: true
+                    type: string
+                  agentMayRead:
+                    description: "`--agent-may-read`."
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
+                  agentNodeSelector:
+                    additionalProperties:
+                      type: string
+                    description: "`--agent-node-selector`."
+                    nullable: true
+                    type: object
+                  agentTolerations:
+                    description: "`--agent-toleration`."
+                    items:
+                      type: string
+                    nullable: true
+                    type: array
+                  duration:
+                    description: "`--duration`."
+                    nullable: true
+                    type: string
+                  fluxNamespace:
+                    description: "`--flux-namespace`."
+                    nullable: true
+                    type: string
+                  interval:
+                    description: "`--interval`."
+                    nullable: true
+                    type: string
+                  permanent:
+                    description: "`--permanent`."
+                    nullable: true
+                    type: boolean
+                  proxy:
+                    description: "`--proxy`, with `(hidden)` for its login."
+                    nullable: true
+                    type: string
+                  readOnly:
+                    description: "`--read-only`."
+                    nullable: true
+                    type: boolean
+                  server:
+                    description: "`--server`, which `recover` uses, too."
+                    nullable: true
+                    type: string
+                  serverCA:
+                    description: "`--server-ca`, in PEM."
+                    nullable: true
+                    type: string
+                  serviceAccount:
+                    description: "`--service-account`."
+                    nullable: true
+                    type: string
+                type: object
               formerNames:
                 description: |-
                   The earlier Targets of this cluster in this namespace, the oldest first. Set it when you create a Target that

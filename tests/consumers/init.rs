@@ -1,5 +1,7 @@
 //! `init` with kube-apiserver, Helm and a real registry.
 
+mod hosted;
+
 use std::cell::RefCell;
 use std::fs::{self, File};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
@@ -67,18 +69,22 @@ struct User {
 
 impl User {
     fn new(registry: Registry) -> Option<Self> {
+        Self::on(Cluster::builder(), registry)
+    }
+
+    fn on(cluster: test_bed::Builder, registry: Registry) -> Option<Self> {
         rustls::crypto::ring::default_provider().install_default().ok();
         let programs = [
             test_bed::tool("kubectl")?,
             test_bed::tool("helm")?,
+            test_bed::tool("actionlint")?,
             env!("CARGO_BIN_EXE_solar-controller").into(),
         ];
-        let (cluster, home) =
-            (Cluster::builder().user("guest", &[]).with_tokens().start()?, test_bed::folder("init"));
+        let (cluster, home) = (cluster.user("guest", &[]).with_tokens().start()?, test_bed::folder("init"));
         for folder in ["bin", "checkout"] {
             fs::create_dir(home.join(folder)).unwrap();
         }
-        for (program, name) in programs.iter().zip(["kubectl", "helm", "solar-controller"]) {
+        for (program, name) in programs.iter().zip(["kubectl", "helm", "actionlint", "solar-controller"]) {
             symlink(program, home.join("bin").join(name)).unwrap();
         }
         for (name, username, password) in
@@ -233,7 +239,7 @@ fn a_repeated_run_finishes_the_work_and_replaces_nothing() {
     }
     user.says(
         "git add . && git commit --message 'Set up' && cat .github/workflows/fleet.yaml",
-        &["3 files changed", "branches: [trunk]"],
+        &["3 files changed", "repository.default_branch"],
     );
     let first_job = user.run(
         "solar-controller apply -R -f fleet/ -n fleet --prune --kubeconfig ../secrets/solar-apply.kubeconfig",

@@ -42,15 +42,19 @@ fn each_recipe_for_a_cloud_leads_from_a_generator_to_a_valid_registry() {
         ("artifact-registry.yaml", "GCRAccessToken", "gcp"),
         ("ecr.yaml", "ECRAuthorizationToken", "aws"),
     ];
-    assert_eq!(fs::read_dir(&folder).unwrap().count(), recipes.len());
+    assert_eq!(
+        fs::read_dir(&folder).unwrap().count(),
+        2 * recipes.len(),
+        "each has a script for the pipeline"
+    );
     for (file, kind, provider) in recipes {
         let objects: Vec<Value> =
             serde_saphyr::from_multiple(&fs::read_to_string(folder.join(file)).unwrap()).unwrap();
         let [account, generator, secret, registry, binding] = &objects[..] else { panic!("{file}") };
-        assert!(objects.iter().all(|it| it["metadata"]["namespace"] == "platform"), "{file}");
+        assert!(objects.iter().all(|it| it["metadata"]["namespace"] == "fleet"), "{file}");
         for (kind, object) in [("Registry", registry), ("RegistryBinding", binding)] {
             assert_eq!(object["kind"], kind, "{file}");
-            solar_build::check::name_and_fields(kind, object, "platform").unwrap();
+            solar_build::check::name_and_fields(kind, object, "fleet").unwrap();
         }
         let reference = |object: &Value| json!({ "name": object["metadata"]["name"] });
         let login = generator["spec"]["auth"].as_object().unwrap().values().next().unwrap();
@@ -60,6 +64,7 @@ fn each_recipe_for_a_cloud_leads_from_a_generator_to_a_valid_registry() {
         assert_eq!(secret["spec"]["dataFrom"][0]["sourceRef"]["generatorRef"], source, "{file}");
         assert_eq!(registry["spec"]["solarSecretRef"], secret["spec"]["target"], "{file}");
         assert_eq!(binding["spec"]["registryRef"], reference(registry), "{file}");
+        assert_eq!(registry["spec"]["signingSecretRef"]["name"], "signing", "{file}");
         assert_eq!(registry["spec"]["targetProvider"], provider, "{file}");
         assert!(registry["spec"]["targetPullSecretName"].is_null(), "{file}: Flux would ignore the provider");
     }

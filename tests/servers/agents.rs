@@ -280,7 +280,7 @@ fn connect_installs_an_agent_that_reports_and_renews_its_token_until_it_is_revok
     assert!(is_read_only(), "a repair gives the agent no further permissions");
     cluster.delete(&agent, "Background");
     assert_fails("new", "has no Pod");
-    assert!(!is_read_only());
+    assert!(is_read_only(), "the Target has the settings of a lost Deployment");
     assert_fails("other", "follows another Target");
     assert!(cluster.is_gone(&cluster.fleet("targets/other")));
 

@@ -156,7 +156,10 @@ impl Keeper<'_> {
             let own = self.publish(&file);
             if !has_failed {
                 let verdict = offer.as_deref().zip(own).map(|(sealed, (stored, key))| {
-                    (offer::judge(sealed, &key, &self.agent.target, stored.identity.last_login), stored)
+                    let Identity { last_login, taken_at, .. } = stored.identity;
+                    let last_login =
+                        last_login.map(|it| [it, taken_at.unwrap_or_else(|| self.agent.clock.wall())]);
+                    (offer::judge(sealed, &key, &self.agent.target, last_login), stored)
                 });
                 let ignored = match verdict {
                     None | Some((Verdict::Old, _)) => None,
@@ -235,6 +238,7 @@ impl Keeper<'_> {
         let stored =
             stored.with_identity(agent, &identity).await?.with_kubeconfig(agent, &kubeconfig).await?;
         (identity.accounts, identity.last_login) = (vec![account], Some(candidate.token.validity.issued));
+        identity.taken_at = Some(agent.clock.wall());
         credentials.stored.send_replace(Some(stored.with_identity(agent, &identity).await?));
         tracing::info!("took the login in the bootstrap chart");
         Ok(())

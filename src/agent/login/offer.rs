@@ -38,22 +38,25 @@ pub(super) enum Verdict {
     Try(Box<Candidate>),
 }
 
-/// Judges the `sealed` login. `last_login` is when the token of the last login that the agent has taken was issued.
+/// Judges the `sealed` login. `last_login` is when the token of the agent's last login was issued, and a time at which it had that login.
 pub(super) fn judge(
     sealed: &str,
     key: &PrivateKey,
     target: &ObjectName,
-    last_login: Option<Timestamp>,
+    last_login: Option<[Timestamp; 2]>,
 ) -> Verdict {
     let login = match key.open(sealed, target) {
         Ok(login) => login,
         Err(OpenError::Malformed) => return Verdict::Unusable("it is damaged, or needs a newer agent"),
         Err(OpenError::Foreign) => return Verdict::Unusable("it is damaged, or for another key or Target"),
     };
+    // A login that is dated in the future must not block those that follow it.
+    let is_old =
+        |it: Timestamp| last_login.is_some_and(|[issued, taken]| it == issued || it <= issued.min(taken));
     match Token::parse(&login.token).filter(|it| it.account == agent_account(target)) {
         None => Verdict::Unusable("it has no expiring token of this agent's account"),
         // Going back to an earlier chart must not change the login.
-        Some(token) if Some(token.validity.issued) <= last_login => Verdict::Old,
+        Some(token) if is_old(token.validity.issued) => Verdict::Old,
         Some(token) => Verdict::Try(Box::new(Candidate { address: login.address, token })),
     }
 }
@@ -108,14 +111,17 @@ mod tests {
             (own.clone(), None, "try"),
             (own.clone(), Some(9), "try"),
             (own.clone(), Some(10), "old"),
-            (own, Some(11), "old"),
+            (own.clone(), Some(11), "old"),
+            (own, Some(90), "old"),
+            (sealed(&key, "fleet", "solar-agent-edge", Some(30)), Some(90), "try"),
+            (sealed(&key, "fleet", "solar-agent-edge", Some(90)), Some(90), "old"),
             ("garbage".to_owned(), None, "needs a newer agent"),
             (sealed(&PrivateKey::generate(), "fleet", "solar-agent-edge", Some(10)), None, "another key"),
             (sealed(&key, "fleet", "solar-agent-lab", Some(10)), None, "this agent's account"),
             (sealed(&key, "team", "solar-agent-edge", Some(10)), None, "this agent's account"),
             (sealed(&key, "fleet", "solar-agent-edge", None), None, "no expiring token"),
         ] {
-            let last_login = last_login.map(|it| Timestamp::from_second(it).unwrap());
+            let last_login = last_login.map(|it| [it, 20].map(|it| Timestamp::from_second(it).unwrap()));
             let found = match judge(&offer, &key, &target, last_login) {
                 Verdict::Old => "old",
                 Verdict::Unusable(why) => why,

@@ -27,6 +27,8 @@ pub(super) struct Identity {
     pub accounts: Vec<String>,
     /// When the token of the last login from a chart was issued.
     pub last_login: Option<Timestamp>,
+    /// When the agent has taken it, by its own clock.
+    pub taken_at: Option<Timestamp>,
     /// The checksum of the kubeconfig file that this login has replaced. The kubelet takes a while to update the file.
     pub replaced_file: Option<String>,
 }
@@ -151,6 +153,7 @@ mod tests {
                 private_key: private_key.to_owned(),
                 accounts: accounts.split_whitespace().map(str::to_owned).collect(),
                 last_login: None,
+                taken_at: None,
                 replaced_file: replaced.map(|it| checksum(&kubeconfig(it))),
             };
             let stored = Stored { kubeconfig: kubeconfig(secret), identity, version: None };

@@ -15,8 +15,10 @@ use solar_pipeline::record::DEFAULT_SET;
 use solar_registries::Threads;
 
 use crate::adapters::clock::Clock;
-use crate::cli::args::connection::{ConnectArgs, namespace_name};
+use crate::adapters::kubernetes::Cluster;
+use crate::cli::args::connection::{self, ConnectArgs, namespace_name};
 use crate::cli::args::registries::RegistryArgs;
+use crate::cli::clusters::agent::access::ServerArgs;
 use crate::cli::deliver::apply::{self, ApplyArgs};
 
 macro_rules! chart {
@@ -24,6 +26,19 @@ macro_rules! chart {
         &[$(($path, include_str!(concat!("../../../deploy/helm/solar-controller/", $path)))),*]
     };
 }
+
+macro_rules! recipes {
+    ($($name:literal),*) => {
+        [$([
+            include_str!(concat!("../../../examples/registries/", $name, ".yaml")),
+            include_str!(concat!("../../../examples/registries/", $name, ".sh")),
+        ]),*]
+    };
+}
+
+/// The images that the release workflow has published with this program.
+const IMAGE: Option<&str> = option_env!("SOLAR_BUILD_IMAGE");
+const PIPELINE_IMAGE: Option<&str> = option_env!("SOLAR_BUILD_PIPELINE_IMAGE");
 
 /// They are included here, because a crate's package only has the files below its own folder.
 const CARRIED: Carried = Carried {
@@ -50,6 +65,7 @@ const CARRIED: Carried = Carried {
     accounts: include_str!("../../../deploy/pipeline/role.yaml"),
     github: include_str!("../../../examples/repository/.github/workflows/fleet.yaml"),
     gitlab: include_str!("../../../examples/repository/.gitlab-ci.yml"),
+    recipes: recipes!["ecr", "artifact-registry", "acr"],
 };
 
 /// Flags of `init`.
@@ -64,17 +80,17 @@ pub struct InitArgs {
     /// The login that pushes, and the registry's CA.
     #[command(flatten)]
     pub registries: RegistryArgs,
-    /// Login with which the clusters pull, in the format of Docker. Required unless the registry lets everyone pull
+    /// Login with which the clusters pull, in the format of Docker. Required unless the registry lets everyone pull, or is a cloud's. It may also have logins for both images
     #[arg(long, value_name = "FILE")]
     pub pull_config: Option<PathBuf>,
-    /// Image of the controller and the agents. Required unless a controller runs
+    /// Image of the controller and the agents. Required unless a controller runs, or this program was published with one. Another image upgrades the controller
     #[arg(long, value_parser = Image::parse, value_name = "IMAGE")]
     pub image: Option<Image>,
     /// File with further values for the controller's Helm chart; can be repeated
     #[arg(long, value_name = "FILE")]
     pub values: Vec<PathBuf>,
     /// Write the workflow for this CI system
-    #[arg(long, value_enum, requires = "pipeline_image", value_name = "SYSTEM")]
+    #[arg(long, value_enum, requires_all = PIPELINE_IMAGE.is_none_or(str::is_empty).then_some("pipeline_image"), value_name = "SYSTEM")]
     pub ci: Option<Ci>,
     /// Image for the jobs of that workflow
     #[arg(long, value_parser = Image::parse, requires = "ci", value_name = "IMAGE")]
@@ -88,6 +104,9 @@ pub struct InitArgs {
     /// Folder outside the checkout for the CI's secrets and the copy of the signing key; by default below ~/.config/solar-controller
     #[arg(long, value_name = "DIR")]
     pub secrets_dir: Option<PathBuf>,
+    /// Where the pipeline finds the management cluster.
+    #[command(flatten)]
+    pub endpoint: ServerArgs,
     /// Check everything and print what would happen, but change nothing
     #[arg(long)]
     pub dry_run: bool,
@@ -130,9 +149,17 @@ pub fn run(args: &InitArgs) -> Result<(), String> {
         .clone()
         .map(|file| RegistryArgs { registry_config: Some(file), ..args.registries.clone() });
     let pull = pull.map(|it| it.open(Threads::One)).transpose().map_err(refused)?;
+    let published =
+        |name: Option<&str>| name.filter(|it| !it.is_empty()).map(Image::parse).transpose().map_err(refused);
+    let pipeline_image = args.pipeline_image.clone().or(published(PIPELINE_IMAGE)?);
     let job = Job {
         connection: &connection,
-        address: connection.runtime.block_on(args.connect.address()).map_err(refused)?,
+        address: connection.runtime.block_on(args.endpoint.resolve(&args.connect)).map_err(refused)?,
+        server_flags: args.endpoint.words(),
+        open: |text| {
+            let cluster = Cluster::of_text(text, "the pipeline's kubeconfig");
+            cluster.and_then(connection::client).map_err(|error| error.to_string())
+        },
         kubeconfig: args.connect.kubeconfig.as_deref(),
         context: args.connect.context.as_deref(),
         namespace: &args.namespace,
@@ -144,8 +171,9 @@ pub fn run(args: &InitArgs) -> Result<(), String> {
         pull: pull.as_ref(),
         pull_file: args.pull_config.as_deref(),
         image: args.image.as_ref(),
+        published_image: published(IMAGE)?,
         values: &args.values,
-        ci: args.ci.zip(args.pipeline_image.as_ref()),
+        ci: args.ci.zip(pipeline_image.as_ref()),
         signing_key: args.signing_key.as_deref(),
         secrets_dir: args.secrets_dir.as_deref(),
         is_dry_run: args.dry_run,

@@ -1,6 +1,6 @@
 //! `solar-controller recover`: takes over the fleet on a new or restored management cluster.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::process::ExitCode;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use clap::Args;
 use jiff::Timestamp;
 use oci_registry::{Endpoint, OciError, RegistryClient};
-use solar_api::Target;
+use solar_api::{ConnectSettings, Target};
 use solar_cluster::Connection;
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
@@ -24,7 +24,7 @@ use solar_terminal::{duration, say};
 use crate::adapters::clock::Clock;
 use crate::cli::args::connection::{ConnectArgs, namespace_name};
 use crate::cli::args::registries::RegistryArgs;
-use crate::cli::clusters::agent::access::ServerArgs;
+use crate::cli::clusters::agent::access::{self, ServerArgs};
 use crate::cli::clusters::agent::account::Account;
 
 /// Flags of `recover`.
@@ -57,15 +57,27 @@ pub struct RecoverArgs {
 struct User<'a> {
     connection: &'a Connection,
     registries: &'a Registries,
-    /// How the agents reach the management cluster.
+    /// The management cluster as in the user's kubeconfig, and the flags that change that.
     address: kube::config::Cluster,
-    has_named_address: Cell<bool>,
+    endpoint: &'a ServerArgs,
+    /// The sentences about addresses that were printed.
+    said: RefCell<BTreeSet<String>>,
     clock: Clock,
     /// The line on the terminal, with its verb and its total.
     progress: RefCell<Option<((&'static str, usize), Progress)>>,
 }
 
 impl User<'_> {
+    /// Returns the address for the agent of a Target. The flags win over what that has `stated`.
+    fn address(&self, stated: &ConnectSettings) -> Result<kube::config::Cluster, String> {
+        let own = self.address.clone();
+        self.endpoint.applied_to(if self.endpoint.moves(stated) {
+            own
+        } else {
+            access::as_stated(own, stated)?
+        })
+    }
+
     fn clear_progress(&self) {
         if let Some((_, line)) = self.progress.take() {
             line.finish();
@@ -82,19 +94,34 @@ impl Ports for User<'_> {
         solar_pipeline::unapplied::check(&self.connection.client, namespaces, Path::new(".")).await
     }
 
-    fn check_login(&self) -> Result<(), String> {
-        solar_cluster::login::check(&self.address)?;
-        if !self.has_named_address.replace(true) {
-            let server = self.address.server.as_deref().unwrap_or_default();
-            self.say(&format!(
-                "New logins lead to {server}. If the agents need another address, pass --server."
-            ));
+    fn check_login(&self, stated: &ConnectSettings) -> Result<(), String> {
+        let address = self.address(stated)?;
+        solar_cluster::login::check(&address)?;
+        let server = address.server.unwrap_or_default();
+        let sentence = match &stated.server {
+            None => {
+                format!("New logins lead to {server}. If the agents need another address, pass --server.")
+            }
+            Some(old) if self.endpoint.moves(stated) => format!(
+                "New logins lead to {server}, also where spec.connect.server is {old}. Change that in git, or `connect` returns to it."
+            ),
+            Some(_) => format!(
+                "New logins lead to {server} where spec.connect says so, with its serverCA if it has one. --server and --server-ca name others."
+            ),
+        };
+        if self.said.borrow_mut().insert(sentence.clone()) {
+            self.say(&sentence);
         }
         Ok(())
     }
 
-    async fn login(&self, target: &ObjectName, key: &str) -> Result<String, String> {
-        Account::of(self.connection, target)?.sealed_login(&self.address, key).await
+    async fn login(
+        &self,
+        target: &ObjectName,
+        stated: &ConnectSettings,
+        key: &str,
+    ) -> Result<(String, Timestamp), String> {
+        Account::of(self.connection, target)?.sealed_login(&self.address(stated)?, key).await
     }
 
     fn registries(&self) -> &RegistryClient {
@@ -139,11 +166,13 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, String> {
         let user = User {
             connection: &connection,
             registries: &registries,
-            address: args.endpoint.resolve(&args.connect).await?,
-            has_named_address: Cell::new(false),
+            address: args.connect.address().await?,
+            endpoint: &args.endpoint,
+            said: RefCell::default(),
             clock: Clock::machine(),
             progress: RefCell::new(None),
         };
+        user.address(&ConnectSettings::default())?;
         // An outdated CRD hides the keys of the agents.
         if let Some(why) = solar_cluster::outdated_crd::<Target>(&connection.client).await {
             return Err(why);
@@ -163,8 +192,13 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, String> {
         user.clear_progress();
         summary
     }))?;
+    // Without these flags, `connect` would take the agent back to the address in its Target.
+    let flags: String = args.endpoint.words().iter().map(|it| [" ", it].concat()).collect();
     for line in &summary.lines {
-        say(&line.strip_prefix("    ").map_or_else(|| line.clone(), |it| format!("    {}", as_typed(it))));
+        let rest = if line.starts_with("    solar-controller connect ") { flags.as_str() } else { "" };
+        say(&line
+            .strip_prefix("    ")
+            .map_or_else(|| line.clone(), |it| format!("    {}{rest}", as_typed(it))));
     }
     Ok(if summary.is_success { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

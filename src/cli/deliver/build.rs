@@ -154,9 +154,7 @@ pub(super) fn push(
 fn deliver(args: &BuildArgs, mut objects: Vec<Object>, cancel: &CancellationToken) -> Result<(), String> {
     let prefix = needed_prefix(args.push.as_ref(), &objects)?;
     if let Some(prefix) = prefix {
-        for object in &mut objects {
-            object.set_prefix(&format!("oci://{prefix}"));
-        }
+        solar_build::Prefix::set_all(prefix, &mut objects);
     }
     let folder = args.output.as_deref().map(|path| Folder::compare(path, &objects)).transpose()?;
     if let Some(prefix) = prefix {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use oci_registry::{Artifact, Endpoint, OciError, Reference, RegistryClient};
 use solar_build::{Chart, Object, Package};
+use solar_core::access::host;
 use solar_core::access::hostname::Hostname;
 use solar_registries::Registries;
 use solar_render::limits::MAX_CHART;
@@ -27,14 +28,14 @@ pub(super) fn all(
     objects: &[Object],
     cancel: &CancellationToken,
 ) -> Result<(usize, usize), String> {
-    let charts = objects.iter().filter_map(|object| Some((object.chart.as_ref()?, &object.file)));
+    let charts = objects.iter().filter_map(|object| Some((object.addressed_chart()?, &object.file)));
     let charts: BTreeMap<_, _> =
-        charts.map(|(chart, file)| ((&chart.path, &chart.package.version), (chart, file))).collect();
+        charts.map(|((chart, url), file)| ((url, &chart.package.version), (chart, url, file))).collect();
     let charts: Vec<_> = charts.into_values().collect();
     let (client, progress, done) =
         (registries.client.for_push(), Progress::counting("Pushing", charts.len()), AtomicUsize::new(0));
-    let results = registries.for_each(&charts, async |(Chart { path, package, .. }, file)| {
-        let repository = prefix.repository(path);
+    let results = registries.for_each(&charts, async |(Chart { package, .. }, url, file)| {
+        let (_, repository) = host::split_repository(url);
         let endpoint = registries.endpoint(&prefix.host, &repository, plain_http)?;
         let pushed = cancel.run_until_cancelled(push(&client, &endpoint, &repository, package)).await.ok_or("interrupted")?;
         progress.count(done.fetch_add(1, Ordering::Relaxed) + 1);

@@ -125,6 +125,66 @@ fn version(built: &Value) -> &str {
 }
 
 #[test]
+fn folders_follow_a_flat_registry_in_the_manifests_or_on_the_cluster() {
+    let Some(team) = Team::new() else { return };
+    let mut spec =
+        json!({ "hostname": format!("{}/flat", team.registry), "plainHTTP": true, "layout": "flat" });
+    spec["solarSecretRef"]["name"] =
+        team.kubectl(&["get", "registries", "-o=jsonpath={.items[0].spec.solarSecretRef.name}"]).into();
+    team.write("fleet/registry.yaml", test_support::repository::object("Registry", "flat", spec));
+    team.chart("store", "store", "");
+    for name in ["one", "two"] {
+        team.name(name, "store", json!({ "targetNamespace": name, "targetSelector": {} }));
+    }
+    let push = format!("--push=oci://{}/flat/apps", team.registry);
+    let address = |name: &str| format!("oci://{}/flat/apps_fleet_{name}_store", team.registry);
+    let built =
+        team.build_with(&["-f", "fleet/one.yaml", "-f", "fleet/registry.yaml", "-n", "fleet", &push]).0;
+    let built = built.iter().find(|it| it["kind"] == "Release").unwrap();
+    assert_eq!(built["spec"]["chart"]["url"], address("one"));
+    team.render(built, &json!({})).unwrap();
+
+    team.commit("Begin");
+    let solar = |words: &str| {
+        let ran =
+            team.connected("solar-controller").args(words.split(' ')).args(["-n", "fleet"]).output().unwrap();
+        (ran.status.code(), text(&ran.stdout) + &text(&ran.stderr))
+    };
+    let flags = format!("{push} --plain-http --registry-config=../dev/registry-login.json");
+    for files in ["-f fleet/registry.yaml -f fleet/one.yaml", "-f fleet/two.yaml"] {
+        let (code, said) = solar(&format!("apply {files} {flags}"));
+        assert_eq!(code, Some(0), "{said}");
+    }
+    for name in ["one", "two"] {
+        assert_eq!(team.kubectl(&["get", "release", name, "-o=jsonpath={.spec.chart.url}"]), address(name));
+        team.kubectl(&["wait", "release", name, "--for=condition=ComponentVersionResolved", "--timeout=2m"]);
+    }
+    team.kubectl(&["wait", "release/one", "--for=jsonpath={.status.targets.installed}=4", "--timeout=2m"]);
+    team.write("store/templates/more.yaml", test_support::repository::config_map("more", "a: b"));
+    for flags in [format!("--push=oci://{}/flat/other", team.registry), "--render".to_owned()] {
+        let (_, said) = solar(&format!("plan -f fleet/one.yaml {flags}"));
+        assert!(said.contains("4 to upgrade") && !said.contains("Hold"), "{flags}: {said}");
+    }
+    let (_, said) = solar("plan -f fleet/one.yaml");
+    assert!(!said.contains("chart.url") && !said.contains("not known"), "{said}");
+}
+
+#[test]
+fn a_login_for_an_agent_is_refused_in_a_manifest() {
+    let Some(team) = Team::new() else { return };
+    let target = json!({
+        "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": "Target", "spec": { "renderRegistryRef": { "name": "charts" } },
+        "metadata": { "name": "edge", "annotations": { "solar.opendefense.cloud/login": "v1:any" } },
+    });
+    team.write("fleet/edge.json", target.to_string());
+    let refused = team.try_build(&["-f", "fleet/edge.json"]);
+    assert!(
+        !refused.status.success() && text(&refused.stderr).contains("only `recover` sets"),
+        "{refused:?}"
+    );
+}
+
+#[test]
 fn the_command_on_the_page_of_dev_delivers_the_example_repository() {
     let Some(team) = Team::new() else { return };
     team.kubectl(&["label", "targets", "--all", "--overwrite", "solar.opendefense.cloud/simulate=pulling"]);

@@ -196,6 +196,82 @@ fn a_cluster_that_was_set_up_by_hand_keeps_its_settings_until_they_are_reset() {
 }
 
 #[test]
+fn a_rebuilt_cluster_and_a_new_login_get_the_settings_in_git() {
+    let Some(site) = Site::start("connect-settings", "reader") else { return };
+    let settings = || site.0.get(&format!("{FLEET}/targets/edge")).unwrap()["spec"]["connect"].take();
+    let server = || {
+        let kubeconfig = site.kubectl("get secret solar-agent -n flux-system -o jsonpath={.data.kubeconfig}");
+        let kubeconfig: Value = serde_saphyr::from_slice(&STANDARD.decode(kubeconfig).unwrap()).unwrap();
+        kubeconfig["clusters"][0]["cluster"]["server"].clone()
+    };
+    site.apply("--server https://outer.example.com --read-only --agent-node-selector pool=a --output git");
+    let expected = json!({ "server": "https://outer.example.com", "readOnly": true, "agentNodeSelector": { "pool": "a" } });
+    assert_eq!(settings(), expected);
+    assert!(site.solar("apply -R -f git -n fleet").0);
+
+    // Both clusters are lost, and git is what remains.
+    site.kubectl("delete deployment/solar-agent secret/solar-agent ocirepository/bootstrap helmrelease/bootstrap -n flux-system");
+    site.kubectl("delete target/edge targetreport/edge serviceaccount/solar-agent-edge -n fleet");
+    assert!(site.solar("apply -R -f git -n fleet").0);
+    let said = site.apply("");
+    assert!(said.contains("The cluster gets --server https://outer.example.com, --read-only on,"), "{said}");
+    assert!(server() == expected["server"] && site.0.get(AGENT).unwrap().to_string().contains("--read-only"));
+
+    let file = site.0.path("git/edge.yaml");
+    fs::write(&file, fs::read_to_string(&file).unwrap().replace("outer.", "next.")).unwrap();
+    assert!(site.solar("apply -R -f git -n fleet").0);
+    let change =
+        "--server changes from https://outer.example.com to https://next.example.com, as the Target says.";
+    assert_says(site.connect("--dry-run"), true, change);
+    assert_eq!(server(), expected["server"]);
+    let said = site.apply("--reset read-only --agent-node-selector zone=b --output git");
+    assert!(
+        said.find(change).unwrap() < said.find("Recorded").unwrap() && server() == "https://next.example.com",
+        "{said}"
+    );
+    assert_eq!(
+        settings(),
+        json!({ "server": "https://next.example.com", "agentNodeSelector": { "zone": "b" } })
+    );
+    let (is_ok, said) = site.solar("apply -R -f git -n fleet");
+    assert!(is_ok && !said.contains("warning") && settings()["readOnly"].is_null(), "{said}");
+
+    let key = solar_cluster::login::PrivateKey::generate();
+    site.kubectl(r#"patch target edge -n fleet --type=merge -p {"spec":{"connect":{"permanent":true}}}"#);
+    site.set_status(&json!({ "agentKey": key.public(), "hadReported": true }));
+    let hostname = json!({ "spec": { "hostname": site.0.registry, "plainHTTP": true } });
+    site.0.patch(&format!("{FLEET}/registries/charts"), &hostname);
+    let (_, said) = site.solar("recover --timeout 1s");
+    for part in [
+        "lead to https://next.example.com",
+        "The new logins expire at 20",
+        "connect fleet/edge --cluster-context CONTEXT --permanent",
+    ] {
+        assert!(said.contains(part), "{part}: {said}");
+    }
+    let target = site.0.get(&format!("{FLEET}/targets/edge")).unwrap();
+    site.kubectl(&format!("annotate target edge -n fleet {}-", solar_api::names::LOGIN_ANNOTATION));
+    let (_, said) = site.solar("recover --dry-run --server https://third.example.com");
+    assert!(
+        said.contains("--permanent --server https://third.example.com")
+            && said.contains("Change that in git"),
+        "{said}"
+    );
+    let sealed = target["metadata"]["annotations"][solar_api::names::LOGIN_ANNOTATION].as_str().unwrap();
+    let login = key.open(sealed, &solar_core::naming::object::ObjectName::new("fleet", "edge")).unwrap();
+    assert_eq!(login.address.server.unwrap(), "https://next.example.com");
+}
+
+#[test]
+fn a_token_of_a_cloud_is_only_copied_on_request() {
+    let Some(site) = Site::start("connect-token", "AWS") else { return };
+    assert!(site.apply("").contains("a token that expires within hours"));
+    assert!(site.0.get(PULL_SECRET).is_none());
+    assert!(site.apply("--pull-secret charts-pull").contains("Have its copy renewed"));
+    assert!(site.0.get(PULL_SECRET).is_some());
+}
+
+#[test]
 fn the_address_and_the_ca_of_a_lost_management_cluster_get_no_new_token() {
     let Some(site) = Site::start("connect-rebuilt", "reader") else { return };
     let secret = "/api/v1/namespaces/flux-system/secrets/solar-agent";

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use oci_registry::{Credentials, Endpoint, OciError, RegistryClient};
+use solar_api::ConnectSettings;
 use solar_core::naming::object::ObjectName;
 use solar_recover::{Options, Ports};
 
@@ -29,13 +30,19 @@ impl Ports for Person<'_> {
         std::future::ready(Ok(()))
     }
 
-    fn check_login(&self) -> Result<(), String> {
+    fn check_login(&self, _: &ConnectSettings) -> Result<(), String> {
         Ok(())
     }
 
     /// The embedded API server has no accounts, so a login is `ADDRESS/KEY/TIME` as plain text.
-    fn login(&self, _: &ObjectName, key: &str) -> impl Future<Output = Result<String, String>> {
-        std::future::ready(Ok(format!("{}/{key}/{}", self.address, self.now())))
+    fn login(
+        &self,
+        _: &ObjectName,
+        stated: &ConnectSettings,
+        key: &str,
+    ) -> impl Future<Output = Result<(String, Timestamp), String>> {
+        let (address, now) = (stated.server.as_deref().unwrap_or(self.address), self.now());
+        std::future::ready(Ok((format!("{address}/{key}/{now}"), now + Duration::from_hours(24))))
     }
 
     fn registries(&self) -> &RegistryClient {

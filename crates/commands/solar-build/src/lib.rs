@@ -46,7 +46,7 @@ pub use solar_render::folder::Package;
 use tokio_util::sync::CancellationToken;
 
 pub use self::annotations::mark_against_pruning;
-pub use self::built::{Chart, Object};
+pub use self::built::{Chart, Object, Prefix, flat_chart_name};
 pub use self::commit::Commit;
 use self::context::Context;
 use self::defaults::Finder;

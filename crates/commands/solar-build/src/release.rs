@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION, SOURCE_VARIANTS_ANNOTATION};
+use solar_api::names::{
+    LOGIN_ANNOTATION, SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION, SOURCE_VARIANTS_ANNOTATION,
+};
 use solar_api::{JsonObject, ReleaseSpec};
 use solar_core::charts::settings;
 use solar_core::charts::values::PerCluster;
@@ -21,7 +23,7 @@ use crate::spec::{
     paths_set_later, variant_doubts,
 };
 use crate::variables::{Syntax, Variables};
-use crate::{NO_PREFIX, Package, check, ignore, sops, values};
+use crate::{NO_PREFIX, Package, Prefix, check, ignore, sops, values};
 
 const SCHEME: &str = "file://";
 /// The fields of `spec.chart` that only a folder has.
@@ -288,7 +290,7 @@ impl Request {
             helm.remove("patches");
         }
         let mut object = Object { file: self.file, value: self.object, chart };
-        object.set_prefix(NO_PREFIX);
+        object.set_prefix(&Prefix::none());
         Ok(object)
     }
 
@@ -316,6 +318,12 @@ impl Request {
             object["spec"]["chart"] = json!({ "url": NO_PREFIX, "version": "*" });
         }
         check::name_and_fields(kind, &object, DEFAULT_NAMESPACE).map_err(in_file)?;
+        if kind == "Target" && !object["metadata"]["annotations"][LOGIN_ANNOTATION].is_null() {
+            return Err(format!(
+                "{}: remove the annotation {LOGIN_ANNOTATION}, which only `recover` sets",
+                self.title()
+            ));
+        }
         if kind != "Release" {
             return Ok(());
         }

@@ -124,23 +124,6 @@ impl Checkout {
             file.display()
         ))
     }
-
-    /// Returns the branch whose commits the workflow applies.
-    pub async fn branch(&self) -> Result<String, String> {
-        let git = Git::at(&self.top);
-        let ask = async |arguments: &[&str]| git.ask(arguments).await.map_err(|_| UNREADABLE);
-        let remote = ask(&["symbolic-ref", "--quiet", "refs/remotes/origin/HEAD"]).await?;
-        let current = ask(&["symbolic-ref", "--quiet", "HEAD"]).await?;
-        let usual =
-            ask(&["for-each-ref", "--format=%(refname)", "refs/heads/main", "refs/heads/master"]).await?;
-        Ok(default_branch(remote.as_deref(), &usual.unwrap_or_default(), current.as_deref()).to_owned())
-    }
-}
-
-/// Prefers the default branch of the remote, then the first existing branch in `usual`, and then the `current` branch.
-fn default_branch<'a>(remote: Option<&'a str>, usual: &'a str, current: Option<&'a str>) -> &'a str {
-    let local = || usual.lines().next().or(current)?.strip_prefix("refs/heads/");
-    remote.and_then(|it| it.strip_prefix("refs/remotes/origin/")).or_else(local).unwrap_or("main")
 }
 
 /// Fails unless a file can be created at `path`. Leaves nothing behind.
@@ -173,18 +156,6 @@ mod tests {
                 expected,
                 "{text}"
             );
-        }
-    }
-
-    #[test]
-    fn the_workflow_follows_the_default_branch() {
-        for (remote, usual, current, expected) in [
-            (Some("refs/remotes/origin/trunk"), "refs/heads/main", Some("refs/heads/topic"), "trunk"),
-            (None, "refs/heads/main\nrefs/heads/master", Some("refs/heads/topic"), "main"),
-            (None, "", Some("refs/heads/master"), "master"),
-            (None, "", None, "main"),
-        ] {
-            assert_eq!(default_branch(remote, usual, current), expected);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Installs the chart that the program carries.
+//! Installs or upgrades the chart that the program carries.
 
 use std::fs;
 use std::path::Path;
@@ -37,7 +37,7 @@ fn adoption(version: &str, has_crds: bool) -> Result<&'static [&'static str], St
     }
 }
 
-/// Checks Helm's version, and returns the further flags for [`install`].
+/// Checks Helm's version, and returns the further flags for a [`Change`].
 pub(crate) fn flags(job: &Job<'_>, has_crds: bool) -> Result<&'static [&'static str], String> {
     let version = run(job, |_, command| {
         command.args(["version", "--template", "{{.Version}}"]);
@@ -46,25 +46,44 @@ pub(crate) fn flags(job: &Job<'_>, has_crds: bool) -> Result<&'static [&'static 
     adoption(&version?, has_crds)
 }
 
-/// Installs the chart with `values`, over which the user's files win. A dry run only renders it for the cluster.
-pub(crate) fn install(job: &Job<'_>, values: &Value, flags: &[&str]) -> Result<(), String> {
-    let installed = run(job, |folder, command| {
-        let (chart, file) = (folder.join(RELEASE), folder.join("values.json"));
-        write_chart(job, &chart)?;
-        write(&file, &values.to_string())?;
-        command.args(["install", RELEASE]).arg(chart).args(["--namespace", NAMESPACE, "--create-namespace"]);
-        command.arg(format!("--labels={}={}", MARK.0, MARK.1)).args(flags);
-        for file in [&file].into_iter().chain(job.values) {
-            command.arg("--values").arg(file);
-        }
-        if let Some(file) = job.kubeconfig {
-            command.arg("--kubeconfig").arg(file);
-        }
-        command.args(job.context.map(|it| format!("--kube-context={it}")));
-        command.args(job.is_dry_run.then_some("--dry-run=server"));
+/// An installation or an upgrade. The user's files win over its `values`.
+pub(crate) struct Change {
+    pub is_upgrade: bool,
+    pub values: Value,
+    pub flags: &'static [&'static str],
+}
+
+impl Change {
+    /// Runs Helm. A trial only renders the chart for the cluster.
+    pub fn run(&self, job: &Job<'_>, is_trial: bool) -> Result<(), String> {
+        let [verb, flag] = if self.is_upgrade {
+            ["upgrade", "--reset-then-reuse-values"]
+        } else {
+            ["install", "--create-namespace"]
+        };
+        let changed = run(job, |folder, command| {
+            let (chart, file) = (folder.join(RELEASE), folder.join("values.json"));
+            write_chart(job, &chart)?;
+            write(&file, &self.values.to_string())?;
+            command.args([verb, RELEASE]).arg(chart).arg(flag);
+            command.arg(format!("--labels={}={}", MARK.0, MARK.1)).args(self.flags);
+            for file in [&file].into_iter().chain(job.values) {
+                command.arg("--values").arg(file);
+            }
+            command.args(is_trial.then_some("--dry-run=server"));
+            Ok(())
+        });
+        changed.map(drop)
+    }
+}
+
+/// Returns the `metadata` or the `values` of the release.
+pub(crate) fn get(job: &Job<'_>, what: &str) -> Result<Value, String> {
+    let printed = run(job, |_, command| {
+        command.args(["get", what, RELEASE, "--output=json"]);
         Ok(())
     });
-    installed.map(drop)
+    serde_json::from_str(&printed?).map_err(|_| format!("`helm get {what}` has printed no JSON"))
 }
 
 fn write_chart(job: &Job<'_>, chart: &Path) -> Result<(), String> {
@@ -100,6 +119,10 @@ fn run(
             command.env_remove(variable);
         }
         prepare(folder.path(), &mut command).map_err(|why| vec![why])?;
+        command.args(["--namespace", NAMESPACE]).args(job.context.map(|it| format!("--kube-context={it}")));
+        if let Some(file) = job.kubeconfig {
+            command.arg("--kubeconfig").arg(file);
+        }
         let output = runtime.block_on(solar_process::run(&mut command, LIMITS, cancel.cancelled()));
         output.map_err(|failure| vec![describe(failure)])
     });

@@ -36,6 +36,16 @@ impl Image {
         let [tag, digest] = [tag, digest].map(|it| it.map(str::to_owned));
         Ok(Self { repository: repository.to_owned(), tag, digest })
     }
+
+    /// Returns its registry and its path, as a container runtime reads them.
+    pub(crate) fn place(&self) -> (String, &str) {
+        match self.repository.split_once('/') {
+            Some((first, path)) if first.contains(['.', ':']) || first == "localhost" => {
+                (host::normalise(first), path)
+            }
+            _ => (host::DOCKER_HUB.to_owned(), &self.repository),
+        }
+    }
 }
 
 impl fmt::Display for Image {
@@ -49,6 +59,15 @@ impl fmt::Display for Image {
 #[cfg(test)]
 mod tests {
     use super::Image;
+
+    #[test]
+    fn an_image_without_a_host_is_on_docker_hub() {
+        for (text, host, path) in
+            [("R.example:5000/a/b:1", "r.example:5000", "a/b"), ("acme/b:1", "docker.io", "acme/b")]
+        {
+            assert_eq!(Image::parse(text).unwrap().place(), (host.to_owned(), path));
+        }
+    }
 
     #[test]
     fn an_image_needs_a_valid_name_with_a_tag_or_a_digest() {

@@ -5,19 +5,23 @@
 
 mod accounts;
 mod checkout;
+mod cloud;
 mod cluster;
 mod controller;
 mod files;
+mod fleet_registry;
 mod helm;
 mod image;
 mod key;
 mod logins;
+mod pods;
 mod policy;
 mod private;
 mod registry;
 mod remaining;
 mod rights;
 mod setup;
+mod upgrade;
 
 use std::path::{Path, PathBuf};
 
@@ -50,6 +54,8 @@ pub struct Carried {
     pub github: &'static str,
     /// The workflow for GitLab.
     pub gitlab: &'static str,
+    /// For Amazon, Google and Azure, the recipes that renew the push login of the controller and of the pipeline.
+    pub recipes: [[&'static str; 2]; 3],
 }
 
 /// One call of `init`.
@@ -58,6 +64,10 @@ pub struct Job<'a> {
     pub connection: &'a Connection,
     /// How the pipeline reaches it.
     pub address: kube::config::Cluster,
+    /// The flags that have changed that address, as words for a shell.
+    pub server_flags: Vec<String>,
+    /// Returns a client for the text of a kubeconfig.
+    pub open: fn(&str) -> Result<kube::Client, String>,
     /// The flag `--kubeconfig`, for Helm.
     pub kubeconfig: Option<&'a Path>,
     /// The flag `--context`, for Helm.
@@ -78,8 +88,10 @@ pub struct Job<'a> {
     pub pull: Option<&'a Registries>,
     /// That file.
     pub pull_file: Option<&'a Path>,
-    /// The image of the controller.
+    /// The image of the controller, if the user has named one.
     pub image: Option<&'a Image>,
+    /// The image that was published with this program. It only serves a new installation.
+    pub published_image: Option<Image>,
     /// Files with further Helm values.
     pub values: &'a [PathBuf],
     /// The CI system, and the image for its jobs.
@@ -97,6 +109,11 @@ pub struct Job<'a> {
 }
 
 impl Job<'_> {
+    /// Returns the address of the management cluster for the pipeline, without a password.
+    fn server(&self) -> String {
+        self.address.server.as_deref().map(solar_process::without_credentials).unwrap_or_default()
+    }
+
     /// Prints that `what` was done, or would be. `verb` has the forms for both.
     fn report(&self, [done, would]: [&str; 2], what: impl std::fmt::Display) {
         say(&if self.is_dry_run { format!("Would {would} {what}.") } else { format!("{done} {what}.") });

@@ -4,16 +4,16 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use oci_registry::{Artifact, Credentials, Endpoint, OciError, Reference, check_deletion};
 use serde_json::{Value, json};
+use solar_core::access::cloud::Cloud;
 use solar_core::access::credential;
 use solar_registries::Registries;
 use solar_terminal::warning;
 
-use crate::Job;
+use crate::cluster::{Cluster, SECRET};
+use crate::files::APPS;
 use crate::registry::Settings;
+use crate::{Image, Job};
 
-/// The users with which the tools of AWS, Google and Azure return tokens that expire within hours.
-const SHORT_LIVED: [&str; 4] =
-    ["AWS", "oauth2accesstoken", "_dcgcloud_token", "00000000-0000-0000-0000-000000000000"];
 /// The name of the repository in which the logins are tried.
 const CHECK: &str = "init-check";
 
@@ -26,21 +26,136 @@ pub(crate) struct Login {
     pub is_stored: bool,
 }
 
-impl Login {
-    /// Returns the login as Docker's configuration, without those for other hosts. The controller needs a user even for a registry
-    /// that asks for none.
-    pub fn config(&self, host: &str) -> String {
-        let basic = |username: &str, password: &str| json!({ "username": username, "password": password, "auth": STANDARD.encode(format!("{username}:{password}")) });
-        let entry = match &self.credentials {
-            Credentials::Anonymous => basic("anonymous", "anonymous"),
-            Credentials::Basic { username, password } => basic(username, password),
-            Credentials::IdentityToken { token } => json!({ "identitytoken": token }),
-        };
-        json!({ "auths": { host: entry } }).to_string()
+/// Returns `credentials` as Docker's configuration for `host`. The controller needs a user even for a registry that asks for none.
+pub(crate) fn config(credentials: &Credentials, host: &str) -> String {
+    let basic = |username: &str, password: &str| json!({ "username": username, "password": password, "auth": STANDARD.encode(format!("{username}:{password}")) });
+    let entry = match credentials {
+        Credentials::Anonymous => basic("anonymous", "anonymous"),
+        Credentials::Basic { username, password } => basic(username, password),
+        Credentials::IdentityToken { token } => json!({ "identitytoken": token }),
+    };
+    json!({ "auths": { host: entry } }).to_string()
+}
+
+/// Returns the login that `file` has for a repository.
+pub(crate) fn given(file: Option<&Registries>, host: &str, repository: &str) -> Result<Credentials, String> {
+    file.map_or(Ok(Credentials::Anonymous), |it| Ok(it.endpoint(host, repository, false)?.credentials))
+}
+
+/// Says that the `secret` has another login than the user has given.
+pub(crate) fn warn_of_kept(secret: &str) {
+    warning(&format!(
+        "Secret {secret} keeps its login, which differs from yours. To replace it, delete it and repeat"
+    ));
+}
+
+/// A lasting login that pulls an image.
+pub(crate) struct ImageLogin {
+    pub host: String,
+    pub username: String,
+    pub password: String,
+}
+
+impl ImageLogin {
+    /// Returns the name of its Secret. An image from another host needs another Secret, because `init` replaces none.
+    pub fn secret(&self) -> String {
+        format!("pull-{}", self.host.replace(|it: char| !it.is_ascii_alphanumeric(), "-").trim_matches('-'))
     }
 
+    pub fn config(&self) -> String {
+        config(
+            &Credentials::Basic { username: self.username.clone(), password: self.password.clone() },
+            &self.host,
+        )
+    }
+}
+
+/// The logins for pushing and for pulling.
+pub(crate) struct Logins {
+    pub push: Login,
+    pub pull: Option<Login>,
+}
+
+impl Logins {
+    /// Finds them in their Secrets or their files.
+    pub fn find(job: &Job<'_>, settings: &Settings) -> Result<Self, String> {
+        let (trial, cluster) = (Trial::new(job, settings), Cluster(job.connection));
+        let stored = |name: &str| job.connection.runtime.block_on(cluster.get(SECRET, job.namespace, name));
+        // On a repeated run, the user's own login for Docker is no input.
+        let secret = stored(&settings.push)?;
+        let file = (secret.is_none() || job.push_file.is_some()).then_some(job.push);
+        let push = trial.login(&settings.push, secret, file)?;
+        let pull = settings.pull.as_ref().map(|name| {
+            let login = trial.login(name, stored(name)?, job.pull)?;
+            match (&login.credentials, job.pull, login.cloud()) {
+                (Credentials::Anonymous, Some(_), _) => Err(format!("the file of --pull-config has no login for {}", job.registry.host)),
+                (Credentials::Anonymous, None, _) => Err(format!(
+                    "the Registry names the pull Secret {name}, which is missing: pass a login that can only pull with --pull-config"
+                )),
+                (_, _, Some(cloud)) if !login.is_stored => Err(format!(
+                    "the login of --pull-config expires within hours, and the clusters could then pull nothing: pass one that lasts, or \
+                     replace targetPullSecretName with `targetProvider: {}` in the Registry",
+                    cloud.provider()
+                )),
+                (_, _, cloud) => {
+                    if cloud.is_some() {
+                        warning(&format!(
+                            "Secret {} has a token that expires within hours, and so have its copies on the clusters: use targetProvider",
+                            login.secret
+                        ));
+                    }
+                    login.check_differs(&push).map(|()| login)
+                }
+            }
+        });
+        Ok(Self { pull: pull.transpose()?, push })
+    }
+
+    /// Returns the registry's refusal of the deepest name that `apply` pushes, and whether it accepts a flat name instead.
+    pub async fn too_deep(&self, job: &Job<'_>, settings: &Settings) -> Option<(OciError, bool)> {
+        if settings.is_flat {
+            return None;
+        }
+        let flat = Trial::new(job, &Settings { is_flat: true, ..settings.clone() });
+        let (client, endpoint) = (&job.push.client, flat.endpoint(Some(&self.push)));
+        let deepest = job.registry.repository(&format!("{APPS}/{}/{CHECK}/{CHECK}", job.namespace));
+        let refusal = client.check_push(&endpoint, &deepest).await.err()?;
+        let takes_flat =
+            !refusal.is_transient() && client.check_push(&endpoint, &flat.repository).await.is_ok();
+        Some((refusal, takes_flat))
+    }
+
+    /// Tries them in the registry.
+    pub fn check(&self, job: &Job<'_>, settings: &Settings) -> Result<(), String> {
+        let (Self { push, pull }, trial) = (self, Trial::new(job, settings));
+        job.push.runtime.block_on(async {
+            trial.push(push).await?;
+            if settings.has_identity && pull.is_none() {
+                Ok(())
+            } else {
+                trial.pull(pull.as_ref(), push).await
+            }
+        })
+    }
+
+    /// Returns the pull login for the host of `image`, unless that expires or pushes.
+    pub fn for_image(&self, job: &Job<'_>, image: &Image) -> Result<Option<ImageLogin>, String> {
+        let (host, path) = image.place();
+        let own = self.pull.as_ref().filter(|_| *host == *job.registry.host).map(|it| it.credentials.clone());
+        let found = [given(job.pull, &host, path)?].into_iter().chain(own);
+        let mut usable = found.filter(|it| *it != self.push.credentials && Cloud::of_login(it).is_none());
+        Ok(usable.find_map(|it| match it {
+            Credentials::Basic { username, password } => {
+                Some(ImageLogin { host: host.clone(), username, password })
+            }
+            Credentials::Anonymous | Credentials::IdentityToken { .. } => None,
+        }))
+    }
+}
+
+impl Login {
     /// Fails if this login for the clusters is the push login.
-    pub fn check_differs(&self, push: &Self) -> Result<(), String> {
+    fn check_differs(&self, push: &Self) -> Result<(), String> {
         if self.credentials != push.credentials {
             return Ok(());
         }
@@ -52,58 +167,36 @@ impl Login {
         ))
     }
 
-    fn expires(&self) -> bool {
-        match &self.credentials {
-            Credentials::Anonymous => false,
-            Credentials::Basic { username, .. } => SHORT_LIVED.contains(&username.as_str()),
-            Credentials::IdentityToken { .. } => true,
-        }
+    /// Returns the cloud that has issued it, if it expires.
+    pub fn cloud(&self) -> Option<Cloud> {
+        Cloud::of_login(&self.credentials)
     }
 }
 
 /// The registry, and a repository like those of the controller.
-pub(crate) struct Trial<'a> {
+struct Trial<'a> {
     job: &'a Job<'a>,
     plain_http: bool,
     repository: String,
 }
 
 impl<'a> Trial<'a> {
-    pub fn new(job: &'a Job<'a>, settings: &Settings) -> Self {
+    fn new(job: &'a Job<'a>, settings: &Settings) -> Self {
         let separator = if settings.is_flat { '_' } else { '/' };
         let repository = job.registry.repository(&format!("{}{separator}{CHECK}", job.namespace));
         Self { job, plain_http: settings.plain_http, repository }
     }
 
     /// Returns the login of the Secret `name` if that is `stored`, because that one will be used. Otherwise it comes from `file`.
-    pub fn login(
-        &self,
-        name: &str,
-        stored: Option<Value>,
-        file: Option<&Registries>,
-    ) -> Result<Login, String> {
+    fn login(&self, name: &str, stored: Option<Value>, file: Option<&Registries>) -> Result<Login, String> {
         let (host, secret) = (&self.job.registry.host, format!("{}/{name}", self.job.namespace));
-        let given = file.map(|it| it.endpoint(host, &self.repository, self.plain_http)).transpose()?;
-        let given = given.map(|it| it.credentials);
-        let Some(stored) = stored else {
-            let login =
-                Login { secret, credentials: given.unwrap_or(Credentials::Anonymous), is_stored: false };
-            if login.expires() {
-                warning(&format!(
-                    "the login for Secret {} is a token that expires. Have it renewed: `solar-controller docs \
-                     registries#tokens-of-cloud-registries`",
-                    login.secret
-                ));
-            }
-            return Ok(login);
-        };
+        let given = given(file, host, &self.repository)?;
+        let Some(stored) = stored else { return Ok(Login { secret, credentials: given, is_stored: false }) };
         let stored = serde_json::from_value(stored).map_err(|_| format!("cannot read Secret {secret}"))?;
         let credentials = credential::of_secret(&stored, host, &self.repository)
             .map_err(|why| format!("Secret {secret} has no login for {host}: {why}. Correct or delete it"))?;
-        if given.is_some_and(|it| it != credentials && it != Credentials::Anonymous) {
-            warning(&format!(
-                "Secret {secret} keeps its login, which differs from yours. To replace it, delete it and repeat"
-            ));
+        if given != credentials && given != Credentials::Anonymous && Cloud::of_login(&given).is_none() {
+            warn_of_kept(&secret);
         }
         Ok(Login { secret, credentials, is_stored: true })
     }
@@ -138,7 +231,7 @@ impl<'a> Trial<'a> {
     }
 
     /// Fails unless `login` can push. Warns if it cannot delete.
-    pub async fn push(&self, login: &Login) -> Result<(), String> {
+    async fn push(&self, login: &Login) -> Result<(), String> {
         let (client, endpoint) = (&self.job.push.client, self.endpoint(Some(login)));
         let pushed = client.check_push(&endpoint, &self.repository).await;
         pushed.map_err(|error| self.failure(Some(login), "push to", "--registry-config", &error))?;
@@ -152,7 +245,7 @@ impl<'a> Trial<'a> {
     ///
     /// A registry may hide a missing repository or a private one, so only a real manifest is evidence. `push` stores one without a tag,
     /// and deletes it again. A dry run goes without it.
-    pub async fn pull(&self, login: Option<&Login>, push: &Login) -> Result<(), String> {
+    async fn pull(&self, login: Option<&Login>, push: &Login) -> Result<(), String> {
         let (client, repository) = (&self.job.push.client, self.repository.as_str());
         let (puller, pusher) = (self.endpoint(login), self.endpoint(Some(push)));
         let failed = |error: OciError| self.failure(login, "pull from", "--pull-config", &error);
@@ -208,10 +301,10 @@ mod tests {
         ] {
             let login = Login { secret: String::new(), credentials, is_stored: false };
             assert_eq!(
-                credential::of_docker_config(&login.config("r.example"), "r.example", "a"),
+                credential::of_docker_config(&config(&login.credentials, "r.example"), "r.example", "a"),
                 Ok(expected)
             );
-            assert_eq!(login.expires(), expires);
+            assert_eq!(login.cloud().is_some(), expires);
         }
     }
 }

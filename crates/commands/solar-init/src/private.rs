@@ -11,6 +11,10 @@ use crate::{Job, checkout};
 
 /// The file with the push login.
 pub(crate) const REGISTRY_CONFIG: &str = "registry-config.json";
+/// The files with the login for the pipeline's image: two for GitHub, and one for GitLab.
+pub(crate) const IMAGE_USER: &str = "image-user";
+pub(crate) const IMAGE_PASSWORD: &str = "image-password";
+pub(crate) const IMAGE_CONFIG: &str = "image-config.json";
 
 /// A folder whose files only the user can read.
 pub(crate) struct Private {
@@ -41,7 +45,7 @@ impl Private {
         Ok(Self { folder })
     }
 
-    fn read(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
+    pub fn read(&self, name: &str) -> Result<Option<Vec<u8>>, String> {
         let file = self.folder.join(name);
         match fs::read(&file) {
             Ok(bytes) => Ok(Some(bytes)),
@@ -57,9 +61,9 @@ impl Private {
         written.map_err(|error| format!("cannot write {}: {error}", file.display()))
     }
 
-    /// Saves a login, unless the file is current. The management cluster has the original.
-    pub fn save(&self, name: &str, content: &str, is_current: impl Fn(&[u8]) -> bool) -> Result<(), String> {
-        if self.read(name)?.is_some_and(|it| is_current(&it)) {
+    /// Saves a login, unless the file has it. The management cluster has the original.
+    pub fn save(&self, name: &str, content: &str) -> Result<(), String> {
+        if self.read(name)?.is_some_and(|it| it == content.as_bytes()) {
             return Ok(());
         }
         self.write(name, content.as_bytes(), Existing::Replace)

@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
+use oci_registry::Credentials;
 use serde_json::Value;
+use solar_core::access::cloud::Cloud;
 use solar_core::access::host::DOCKER_HUB;
 use solar_core::access::hostname::Hostname;
 
@@ -16,6 +18,25 @@ pub(crate) const PULL_SECRET: &str = "charts-pull";
 /// These registries limit the depth of names.
 const FLAT: [&str; 2] = [DOCKER_HUB, "registry.gitlab.com"];
 
+/// How the clusters of a new fleet pull.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Pull {
+    Anonymously,
+    Secret,
+    /// With Flux's own identity in this cloud.
+    Identity(Cloud),
+}
+
+impl Pull {
+    /// Decides from the login that `--pull-config` has for the registry. `cloud` runs that registry.
+    pub fn of(given: &Credentials, cloud: Option<Cloud>) -> Self {
+        match given {
+            Credentials::Anonymous => cloud.map_or(Self::Anonymously, Self::Identity),
+            login => Cloud::of_login(login).map_or(Self::Secret, Self::Identity),
+        }
+    }
+}
+
 /// The fields of a Registry on which `init` depends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Settings {
@@ -25,20 +46,24 @@ pub(crate) struct Settings {
     pub push: String,
     pub pull: Option<String>,
     pub signing: Option<String>,
+    pub provider: Option<String>,
     /// Whether the clusters pull with an identity of their own, which `init` cannot try.
     pub has_identity: bool,
 }
 
 impl Settings {
     /// Returns the settings of a new Registry.
-    pub fn new(hostname: &Hostname, plain_http: bool, has_pull_login: bool) -> Self {
+    pub fn new(hostname: &Hostname, plain_http: bool, pull: Pull) -> Self {
+        let provider =
+            if let Pull::Identity(cloud) = pull { Some(cloud.provider().to_owned()) } else { None };
         Self {
             plain_http,
             is_flat: FLAT.contains(&&*hostname.host),
             push: "charts-push".to_owned(),
-            pull: has_pull_login.then(|| PULL_SECRET.to_owned()),
+            pull: (pull == Pull::Secret).then(|| PULL_SECRET.to_owned()),
             signing: Some("signing".to_owned()),
-            has_identity: false,
+            has_identity: provider.is_some(),
+            provider,
         }
     }
 
@@ -50,6 +75,7 @@ impl Settings {
             push: name("/spec/solarSecretRef/name").unwrap_or_default(),
             pull: name("/spec/targetPullSecretName"),
             signing: name("/spec/signingSecretRef/name"),
+            provider: name("/spec/targetProvider"),
             has_identity: name("/spec/targetProvider").or(name("/spec/targetServiceAccountName")).is_some(),
         }
     }
@@ -158,6 +184,20 @@ mod tests {
     }
 
     #[test]
+    fn the_clusters_only_get_a_login_that_lasts() {
+        let user = |name: &str| Credentials::Basic { username: name.into(), password: "p".into() };
+        let google = Some(Cloud::Google);
+        for (given, cloud, expected) in [
+            (Credentials::Anonymous, None, Pull::Anonymously),
+            (Credentials::Anonymous, google, Pull::Identity(Cloud::Google)),
+            (user("_json_key"), google, Pull::Secret),
+            (user("AWS"), None, Pull::Identity(Cloud::Amazon)),
+        ] {
+            assert_eq!(Pull::of(&given, cloud), expected);
+        }
+    }
+
+    #[test]
     fn a_registry_on_the_cluster_counts_under_any_name() {
         let registry = |name: &str, hostname: &str| json!({ "metadata": { "name": name, "namespace": "fleet" }, "spec": { "hostname": hostname } });
         for (name, hostname, expected) in [
@@ -173,9 +213,13 @@ mod tests {
 
     #[test]
     fn a_new_file_has_its_settings_and_replaces_no_other_ones() {
-        for (host, plain_http, has_login) in [("r.example/a", false, true), ("docker.io/a", true, false)] {
+        for (host, plain_http, pull) in [
+            ("r.example/a", false, Pull::Secret),
+            ("docker.io/a", true, Pull::Anonymously),
+            ("a.azurecr.io", false, Pull::Identity(Cloud::Azure)),
+        ] {
             let hostname = Hostname::parse(host);
-            let settings = Settings::new(&hostname, plain_http, has_login);
+            let settings = Settings::new(&hostname, plain_http, pull);
             assert_eq!(settings.is_flat, host == "docker.io/a");
             let new = solar_input::objects(&crate::files::registry("fleet", &hostname, &settings))
                 .unwrap()

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use kube::api::ListParams;
 use oci_registry::Credentials;
 use serde_json::{Map, Value, json};
+use solar_core::access::cloud::AZURE_USER;
 use solar_input::write::{self, Existing};
 use solar_terminal::warning;
 
@@ -16,24 +16,25 @@ use crate::checkout::{self, Checkout, Contents, Manifest};
 use crate::cluster::{Cluster, NAMESPACE, OWN_API, SECRET, identity, shown, text};
 use crate::controller::Controller;
 use crate::files::{self, APPLY, Workflow};
+use crate::fleet_registry::FleetRegistry;
 use crate::key::{self, Entries, Source};
-use crate::logins::{Login, Trial};
-use crate::private::{Private, REGISTRY_CONFIG};
-use crate::registry::{self, Settings};
-use crate::{CREATE, Job, policy, remaining, rights, say};
+use crate::logins::{self, ImageLogin, Logins};
+use crate::private::{IMAGE_CONFIG, IMAGE_PASSWORD, IMAGE_USER, Private, REGISTRY_CONFIG};
+use crate::remaining::{self, Saved};
+use crate::{CREATE, Ci, Job, cloud, helm, policy, rights, say};
 
-const DOCKER_CONFIG: (&str, &str) = ("kubernetes.io/dockerconfigjson", ".dockerconfigjson");
+const DOCKER_CONFIG: &str = "kubernetes.io/dockerconfigjson";
 
 /// A call of `init` that has passed all checks.
 pub struct Setup<'a> {
     job: &'a Job<'a>,
     checkout: Checkout,
     private: Private,
-    branch: String,
     controller: Controller,
     registry: FleetRegistry,
-    push: Login,
-    pull: Option<Login>,
+    logins: Logins,
+    /// The login for the pipeline's image.
+    image_login: Option<ImageLogin>,
     key: Option<Source>,
     policy: Vec<Value>,
     accounts: Vec<Value>,
@@ -50,62 +51,18 @@ struct WantedFile {
     obstacle: Option<String>,
 }
 
-/// The fleet's Registry.
-struct FleetRegistry {
-    manifest: Manifest,
-    /// The text of the manifest, if the checkout lacks it.
-    new_file: Option<String>,
-    settings: Settings,
-    /// Whether the checkout or the cluster has it already, so that clusters may trust its key.
-    exists: bool,
-}
-
-impl FleetRegistry {
-    async fn find(job: &Job<'_>, manifests: &[Manifest]) -> Result<Self, String> {
-        let (cluster, namespace) = (Cluster(job.connection), job.namespace);
-        if let Some((manifest, found)) = registry::in_checkout(manifests, namespace, job.registry)? {
-            let (path, settings) = (manifest.path.display(), Settings::of(found));
-            if job.plain_http && !settings.plain_http {
-                return Err(format!(
-                    "the Registry in {path} uses TLS: leave out --plain-http, or set spec.plainHTTP there"
-                ));
-            }
-            if job.pull.is_some() && settings.pull.is_none() {
-                return Err(format!(
-                    "--pull-config has no effect: set spec.targetPullSecretName in {path} first"
-                ));
-            }
-            if job.signing_key.is_some() && settings.signing.is_none() {
-                return Err(format!(
-                    "--signing-key has no effect: set spec.signingSecretRef in {path} first"
-                ));
-            }
-            return Ok(Self { manifest: manifest.clone(), new_file: None, settings, exists: true });
-        }
-        let has_pull_login =
-            job.pull.is_some() || cluster.get(SECRET, namespace, registry::PULL_SECRET).await?.is_some();
-        let settings = Settings::new(job.registry, job.plain_http, has_pull_login);
-        let text = files::registry(namespace, job.registry, &settings);
-        let manifest = Manifest { path: files::REGISTRY.into(), objects: solar_input::objects(&text)? };
-        let stored = cluster.list((OWN_API, "Registry"), namespace, &ListParams::default()).await?;
-        let exists = registry::is_stored(&stored.unwrap_or_default(), &manifest.objects[0])?;
-        Ok(Self { manifest, new_file: Some(text), settings, exists })
-    }
-}
-
 impl<'a> Setup<'a> {
     /// Checks the input, the rights and the logins. Changes neither the cluster nor a file.
     pub fn check(job: &'a Job<'a>) -> Result<Self, String> {
         let (cluster, runtime, namespace) = (Cluster(job.connection), &job.connection.runtime, job.namespace);
         let checkout = Checkout::find()?;
         let private = Private::choose(job, &checkout.top)?;
-        let branch = runtime.block_on(checkout.branch())?;
         for file in [job.push_file, job.pull_file, job.signing_key].into_iter().flatten() {
             runtime.block_on(checkout.check_private(file))?;
         }
         let contents = runtime.block_on(checkout.contents())?;
         let accounts = accounts::objects(job.carried.accounts, namespace)?;
-        let (registry, key) = runtime.block_on(async {
+        runtime.block_on(async {
             rights::check(cluster, rights::for_fleet(namespace, &accounts), "set up the fleet").await?;
             match cluster.get(NAMESPACE, "", namespace).await? {
                 None => {
@@ -116,23 +73,32 @@ impl<'a> Setup<'a> {
                     return Err(format!("the namespace {namespace} is being deleted: wait until it is gone"));
                 }
             }
-            let registry = FleetRegistry::find(job, &contents.registries).await?;
-            let key = find_key(job, &registry).await?;
-            Ok((registry, key))
+            accounts::check_address(job, &private).await
         })?;
+        let mut registry = FleetRegistry::find(job, &contents.registries)?;
+        let key = runtime.block_on(find_key(job, &registry))?;
         let policy = runtime.block_on(policy::objects(cluster, namespace))?;
-        let files = wanted_files(job, &checkout, &contents, &registry, &branch)?;
-        let controller = Controller::find(job)?;
-        let (push, pull) = try_logins(job, &registry.settings)?;
+        let logins = Logins::find(job, &registry.settings)?;
+        let mut too_deep = job.push.runtime.block_on(logins.too_deep(job, &registry.settings));
+        if too_deep.take_if(|(_, takes_flat)| *takes_flat && !registry.exists).is_some() {
+            registry = registry.flattened(job)?;
+        }
+        if let Some((refusal, _)) = too_deep.take_if(|(_, takes_flat)| *takes_flat) {
+            registry.refuse_folders(job, &refusal)?;
+        }
+        let image_login = job.ci.map(|(_, image)| logins.for_image(job, image)).transpose()?.flatten();
+        let files = wanted_files(job, &checkout, &contents, &registry, &logins, image_login.is_some())?;
+        let controller = Controller::find(job, &logins)?;
+        logins.check(job, &registry.settings)?;
+        too_deep.map_or(Ok(()), |(refusal, _)| registry.refuse_folders(job, &refusal))?;
         Ok(Self {
             job,
             checkout,
             private,
-            branch,
             controller,
             registry,
-            push,
-            pull,
+            logins,
+            image_login,
             key,
             policy,
             accounts,
@@ -145,24 +111,59 @@ impl<'a> Setup<'a> {
     /// The key is stored before a Registry names it. Otherwise, a repeated run would take a missing key for a lost one.
     pub fn carry_out(&self, apply: impl FnOnce(&Path) -> Result<(), String>) -> Result<(), String> {
         let (job, runtime) = (self.job, &self.job.connection.runtime);
-        self.controller.install(job)?;
+        let server = runtime.block_on(self.prepare())?;
+        let started = self.controller.install(job)?;
         let keys = runtime.block_on(self.create_objects())?;
         let mut saved = Vec::new();
         if !job.is_dry_run {
             saved = keys.values().map(|it| self.private.save_key(it)).collect::<Result<_, _>>()?;
-            runtime.block_on(self.save_logins())?;
+            self.save_logins()?;
         }
         job.report(["Saved", "save"], format!("the secrets in {}", self.private.folder.display()));
         self.write_files()?;
         self.apply_missing(apply)?;
         if job.is_dry_run {
             say("This was a dry run, so nothing was changed.");
-        } else {
-            for line in remaining::lines(job, &self.private.folder, &saved, &self.branch) {
-                say(&line);
-            }
+            return Ok(());
+        }
+        runtime.block_on(started.check(Cluster(job.connection)))?;
+        let saved = Saved {
+            folder: &self.private.folder,
+            keys: &saved,
+            server: &server,
+            has_recipes: self.logins.push.cloud().is_some(),
+            has_image_login: self.image_login.is_some(),
+            provider: self.registry.settings.provider.as_deref(),
+        };
+        for line in remaining::lines(job, &saved) {
+            say(&line);
         }
         Ok(())
+    }
+
+    /// Creates the pipeline's accounts first, because only their tokens prove its address. The login for the controller's image must
+    /// exist before its Pods. Returns the address that is saved for the pipeline.
+    async fn prepare(&self) -> Result<String, String> {
+        let (job, mut server) = (self.job, String::new());
+        let namespace =
+            |name: &str| json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } });
+        for object in [&namespace(job.namespace)].into_iter().chain(&self.accounts) {
+            self.create(object).await?;
+        }
+        for account in ACCOUNTS.into_iter().filter(|_| !job.is_dry_run) {
+            server = accounts::save(job, &self.private, account).await?;
+        }
+        if let Some(login) = &self.controller.login {
+            self.create(&namespace(helm::NAMESPACE)).await?;
+            let wanted =
+                secret(helm::NAMESPACE, &login.secret(), DOCKER_CONFIG, &docker_entries(login.config()));
+            match Cluster(job.connection).get(SECRET, helm::NAMESPACE, &login.secret()).await? {
+                None => drop(self.create(&wanted).await?),
+                Some(stored) if stored["data"] == wanted["data"] => {}
+                Some(_) => logins::warn_of_kept(&format!("{}/{}", helm::NAMESPACE, login.secret())),
+            }
+        }
+        Ok(server)
     }
 
     /// Creates `object` unless it exists. Returns whether it was missing.
@@ -177,11 +178,7 @@ impl<'a> Setup<'a> {
 
     /// Creates a Secret that was missing during the checks.
     async fn create_secret(&self, name: &str, type_: &str, entries: &Entries) -> Result<(), String> {
-        let data: Map<_, _> =
-            entries.iter().map(|(key, it)| (key.clone(), STANDARD.encode(it).into())).collect();
-        let metadata = json!({ "name": name, "namespace": self.job.namespace });
-        let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": type_, "data": data });
-        if self.create(&secret).await? {
+        if self.create(&secret(self.job.namespace, name, type_, entries)).await? {
             return Ok(());
         }
         Err(format!("another client has created Secret {}/{name} meanwhile", self.job.namespace))
@@ -190,15 +187,18 @@ impl<'a> Setup<'a> {
     /// Returns the entries of the signing Secret.
     async fn create_objects(&self) -> Result<Entries, String> {
         let (job, settings) = (self.job, &self.registry.settings);
-        self.create(
-            &json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": job.namespace } }),
-        )
-        .await?;
-        let logins = [Some((&settings.push, &self.push)), settings.pull.as_ref().zip(self.pull.as_ref())];
+        let Logins { push, pull } = &self.logins;
+        let logins = [Some((&settings.push, push)), settings.pull.as_ref().zip(pull.as_ref())];
         for (name, login) in logins.into_iter().flatten().filter(|(_, it)| !it.is_stored) {
-            let entries =
-                Entries::from([(DOCKER_CONFIG.1.to_owned(), login.config(&job.registry.host).into_bytes())]);
-            self.create_secret(name, DOCKER_CONFIG.0, &entries).await?;
+            // External Secrets renews a token in these entries, and cannot change the type of a Secret.
+            let (type_, entries) = match (&login.credentials, login.cloud()) {
+                (Credentials::Basic { username, password }, Some(_)) => {
+                    ("Opaque", basic_entries(username, password))
+                }
+                (Credentials::IdentityToken { token }, _) => ("Opaque", basic_entries(AZURE_USER, token)),
+                (other, _) => (DOCKER_CONFIG, docker_entries(logins::config(other, &job.registry.host))),
+            };
+            self.create_secret(name, type_, &entries).await?;
         }
         let keys = match &self.key {
             None => Entries::new(),
@@ -208,24 +208,25 @@ impl<'a> Setup<'a> {
         if let (Some(name), Some(Source::Restored(_) | Source::New)) = (&settings.signing, &self.key) {
             self.create_secret(name, "Opaque", &keys).await?;
         }
-        for object in self.policy.iter().chain(&self.accounts) {
+        for object in &self.policy {
             self.create(object).await?;
         }
         Ok(keys)
     }
 
-    async fn save_logins(&self) -> Result<(), String> {
-        let job = self.job;
-        let config = self.push.config(&job.registry.host);
-        self.private.save(REGISTRY_CONFIG, &config, |saved| saved == config.as_bytes())?;
-        for account in ACCOUNTS {
-            let token = accounts::token(job.connection, job.namespace, account).await?;
-            let kubeconfig = accounts::kubeconfig(&job.address, job.namespace, account, &token)?;
-            self.private.save(&format!("{account}.kubeconfig"), &kubeconfig, |saved| {
-                accounts::has_token(saved, &token)
-            })?;
+    fn save_logins(&self) -> Result<(), String> {
+        let Self { job, private, logins: Logins { push, .. }, .. } = self;
+        if push.cloud().is_none() {
+            private.save(REGISTRY_CONFIG, &logins::config(&push.credentials, &job.registry.host))?;
         }
-        Ok(())
+        match job.ci.zip(self.image_login.as_ref()) {
+            Some(((Ci::Github, _), login)) => {
+                private.save(IMAGE_USER, &login.username)?;
+                private.save(IMAGE_PASSWORD, &login.password)
+            }
+            Some(((Ci::Gitlab, _), login)) => private.save(IMAGE_CONFIG, &login.config()),
+            None => Ok(()),
+        }
     }
 
     fn write_files(&self) -> Result<(), String> {
@@ -296,6 +297,20 @@ impl<'a> Setup<'a> {
     }
 }
 
+fn secret(namespace: &str, name: &str, type_: &str, entries: &Entries) -> Value {
+    let data: Map<_, _> = entries.iter().map(|(key, it)| (key.clone(), STANDARD.encode(it).into())).collect();
+    let metadata = json!({ "name": name, "namespace": namespace });
+    json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": type_, "data": data })
+}
+
+fn docker_entries(config: String) -> Entries {
+    Entries::from([(".dockerconfigjson".to_owned(), config.into_bytes())])
+}
+
+fn basic_entries(username: &str, password: &str) -> Entries {
+    Entries::from([("username".to_owned(), username.into()), ("password".to_owned(), password.into())])
+}
+
 async fn find_key(job: &Job<'_>, registry: &FleetRegistry) -> Result<Option<Source>, String> {
     let Some(name) = &registry.settings.signing else { return Ok(None) };
     let read = |file: &Path| {
@@ -322,7 +337,8 @@ fn wanted_files(
     checkout: &Checkout,
     contents: &Contents,
     registry: &FleetRegistry,
-    branch: &str,
+    logins: &Logins,
+    has_image_login: bool,
 ) -> Result<Vec<WantedFile>, String> {
     let (namespace, plain_http) = (job.namespace, registry.settings.plain_http);
     let workflow = job.ci.map(|(ci, image)| Workflow {
@@ -331,7 +347,8 @@ fn wanted_files(
         namespace,
         registry: job.registry,
         plain_http,
-        branch,
+        has_image_login,
+        cloud: logins.push.cloud(),
     });
     let has_releases = contents.release.as_ref().map(|it| {
         format!(
@@ -346,39 +363,16 @@ fn wanted_files(
         Some(((files::DEFAULTS.0, files::DEFAULTS.1.to_owned()), has_releases)),
         workflow.map(|it| (it.file(job.carried), has_workflow)),
     ];
-    let compared = wanted.into_iter().flatten().map(|((path, text), obstacle)| {
-        let present = checkout.read(Path::new(path))?;
-        let obstacle = obstacle.filter(|_| present.is_none());
-        if present.is_none() && obstacle.is_none() {
-            checkout::check_writable(&checkout.top.join(path))?;
-        }
-        Ok(WantedFile { path, text, present, obstacle })
-    });
+    let recipes =
+        logins.push.cloud().into_iter().flat_map(|it| cloud::files(job, it, &registry.settings.push));
+    let compared =
+        wanted.into_iter().flatten().chain(recipes.map(|it| (it, None))).map(|((path, text), obstacle)| {
+            let present = checkout.read(Path::new(path))?;
+            let obstacle = obstacle.filter(|_| present.is_none());
+            if present.is_none() && obstacle.is_none() {
+                checkout::check_writable(&checkout.top.join(path))?;
+            }
+            Ok(WantedFile { path, text, present, obstacle })
+        });
     compared.collect()
-}
-
-/// Returns the logins for pushing and for pulling, after trying them.
-fn try_logins(job: &Job<'_>, settings: &Settings) -> Result<(Login, Option<Login>), String> {
-    let (trial, cluster) = (Trial::new(job, settings), Cluster(job.connection));
-    let stored = |name: &str| job.connection.runtime.block_on(cluster.get(SECRET, job.namespace, name));
-    // On a repeated run, the user's own login for Docker is no input.
-    let secret = stored(&settings.push)?;
-    let file = (secret.is_none() || job.push_file.is_some()).then_some(job.push);
-    let push = trial.login(&settings.push, secret, file)?;
-    let pull = settings.pull.as_ref().map(|name| {
-        let login = trial.login(name, stored(name)?, job.pull)?;
-        match (&login.credentials, job.pull) {
-            (Credentials::Anonymous, Some(_)) => Err(format!("the file of --pull-config has no login for {}", job.registry.host)),
-            (Credentials::Anonymous, None) => Err(format!(
-                "the Registry names the pull Secret {name}, which is missing: pass a login that can only pull with --pull-config"
-            )),
-            _ => login.check_differs(&push).map(|()| login),
-        }
-    });
-    let pull = pull.transpose()?;
-    job.push.runtime.block_on(async {
-        trial.push(&push).await?;
-        if settings.has_identity && pull.is_none() { Ok(()) } else { trial.pull(pull.as_ref(), &push).await }
-    })?;
-    Ok((push, pull))
 }

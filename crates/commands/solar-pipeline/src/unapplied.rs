@@ -7,6 +7,7 @@ use std::sync::Arc;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
+use solar_fleet::Problem;
 
 use crate::git::{Checkout, short};
 use crate::record::{CONFIG_MAP_PREFIX, DEFAULT_SET, Record, Set};
@@ -20,14 +21,21 @@ pub async fn check(client: &Client, namespaces: &BTreeSet<Arc<str>>, folder: &Pa
     let Some(commit) = checkout.resolve("HEAD").await? else { return Ok(()) };
     let mut sets = Vec::new();
     for namespace in namespaces {
-        // Whoever may not read the records cannot apply either. The Targets hold what differs in any case.
         let listed =
             Api::<ConfigMap>::namespaced(client.clone(), namespace).list(&ListParams::default()).await;
-        sets.extend(listed.into_iter().flatten().filter_map(|stored| {
-            let name = stored.name_any().strip_prefix(CONFIG_MAP_PREFIX)?.to_owned();
-            let set = Set { namespace: namespace.to_string(), name };
-            Record::parse(&set, &stored).ok().map(|record| (set, record))
-        }));
+        let listed = match listed.map_err(Problem::from) {
+            // A user who may not read the records cannot apply either. The Targets hold what differs in any case.
+            Err(Problem::Forbidden(_)) => continue,
+            listed => listed
+                .map_err(|problem| format!("cannot list the sets in namespace {namespace}: {problem}"))?,
+        };
+        for stored in listed {
+            if let Some(name) = stored.name_any().strip_prefix(CONFIG_MAP_PREFIX) {
+                let set = Set { namespace: namespace.to_string(), name: name.to_owned() };
+                let record = Record::parse(&set, &stored)?;
+                sets.push((set, record));
+            }
+        }
     }
     objection(&sets, &commit).map_or(Ok(()), Err)
 }

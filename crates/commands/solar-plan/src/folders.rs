@@ -4,10 +4,12 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use kube::{Client, ResourceExt as _};
-use solar_api::Release;
+use kube::api::ListParams;
+use kube::{Api, Client, ResourceExt as _};
+use serde_json::json;
 use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION};
-use solar_build::{BuildResult, NO_PREFIX, Object, Sources};
+use solar_api::{Registry, Release};
+use solar_build::{BuildResult, NO_PREFIX, Object, Prefix, Sources};
 use solar_core::access::hostname::Hostname;
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
@@ -35,20 +37,20 @@ struct Built {
     target_namespace: Option<String>,
     folder: String,
     file: Option<String>,
-    /// The value of `--push`.
-    prefix: String,
+    prefix: Prefix,
 }
 
 impl Built {
     fn of(name: ObjectName, release: &Release) -> Option<Self> {
         let annotation = |key| release.annotations().get(key).cloned();
+        let unique_name = release.spec.unique_name.clone()?;
         Some(Self {
+            prefix: Prefix::of_address(&release.spec.chart.as_ref()?.url, &name.namespace, &unique_name)?,
             name,
-            unique_name: release.spec.unique_name.clone()?,
+            unique_name,
             target_namespace: release.spec.target_namespace.clone(),
             folder: annotation(SOURCE_FOLDER_ANNOTATION)?,
             file: annotation(SOURCE_FILE_ANNOTATION),
-            prefix: release.spec.chart.as_ref()?.url.rsplitn(4, '/').nth(3)?.to_owned(),
         })
     }
 }
@@ -100,6 +102,10 @@ pub async fn prepare_built(
     let is_missing = |it: &&Built| !wanted.contains(&it.name) && has_left_its_file(it, &root, namespace);
     let vanished: Vec<&Built> = stored_built.iter().copied().filter(is_missing).collect();
 
+    let prefix = match push.filter(|_| objects.iter().any(|it| it.chart.is_some())) {
+        Some(push) => Some(prefix(push, &objects, client, namespace).await),
+        None => None,
+    };
     let (mut errors, mut lacks_prefix) = (Vec::new(), false);
     let mut built = Vec::new();
     for object in objects.iter_mut().filter(|it| it.chart.is_some()) {
@@ -107,7 +113,7 @@ pub async fn prepare_built(
         let neighbour = || stored_built.iter().copied().find(|it| it.name.namespace == name.namespace);
         let known =
             stored.get(&name).and_then(|it| it.built.as_ref()).or_else(neighbour).map(|it| it.prefix.clone());
-        match push.map(|prefix| format!("oci://{prefix}")).or(known) {
+        match prefix.clone().or(known) {
             Some(prefix) => object.set_prefix(&prefix),
             None => lacks_prefix = true,
         }
@@ -180,6 +186,16 @@ pub(super) fn renames(old: &[Object], new: &[Object], namespace: &str) -> Vec<St
     new.iter().filter(|it| lacks(&old, it)).filter_map(warning).collect()
 }
 
+/// Returns the prefix for `push`. If the manifests lack its Registry, that may be stored in `namespace`, where a team may not read it.
+async fn prefix(push: &Hostname, objects: &[Object], client: &Client, namespace: &str) -> Prefix {
+    if let Some(prefix) = Prefix::in_registry(push, objects.iter().map(|it| &it.value)) {
+        return prefix;
+    }
+    let stored = Api::<Registry>::namespaced(client.clone(), namespace).list(&ListParams::default()).await;
+    let stored: Vec<_> = stored.into_iter().flatten().map(|it| json!(it)).collect();
+    Prefix::in_registry(push, stored.iter()).unwrap_or_else(|| Prefix::nested(push))
+}
+
 /// Returns all Releases in `namespaces`.
 async fn stored(
     client: &Client,
@@ -241,7 +257,7 @@ mod tests {
             target_namespace: Some(target.to_owned()),
             folder: folder.to_owned(),
             file: None,
-            prefix: String::new(),
+            prefix: Prefix::nested(&Hostname::parse("r.example")),
         }
     }
 

@@ -43,10 +43,12 @@ pub(super) fn expand(
     let chosen = versions::choose(cache, &release, chart).map_or_else(|why| why.likely, Some);
     let is_open = looks_up && Lookup::of(cache, chart) == Lookup::Pending;
     if is_open && chosen.as_ref().is_none_or(|it| *it.tag != *chart.source.version) {
-        return release.with_version(&assume(cache, chart));
+        let assumed = assume(cache, &release, chart);
+        return release.with_version(&assumed);
     }
     let chosen = chosen.map(|it| it.meta.name.clone()).or_else(|| release.version().cloned());
-    release.with_version(&chosen.unwrap_or_else(|| assume(cache, chart)))
+    let chosen = chosen.unwrap_or_else(|| assume(cache, &release, chart));
+    release.with_version(&chosen)
 }
 
 /// Returns why the version of `release` may be another one than the plan shows.
@@ -78,15 +80,20 @@ pub(super) fn doubt(cache: &Cache, release: &CachedRelease, looks_up: bool) -> O
 }
 
 /// Adds a version for a chart that the controller has yet to look up, and returns its name.
-fn assume(cache: &mut Cache, chart: &Chart) -> ObjectName {
-    let (source, mut name) =
-        (&chart.source, chart.component.sibling(format!("{} {}", chart.name(), chart.source.version)));
+fn assume(cache: &mut Cache, release: &CachedRelease, chart: &Chart) -> ObjectName {
+    let (source, namespace) = (&chart.source, &release.meta.name.namespace);
+    let of_folder = release
+        .unique_name
+        .as_deref()
+        .and_then(|it| solar_build::flat_chart_name(&source.url, namespace, it));
+    let chart_name = of_folder.unwrap_or_else(|| chart.name());
+    let mut name = chart.component.sibling(format!("{chart_name} {}", source.version));
     // Several Releases may have charts with one name and version.
     if cache.component_versions.get(&name).is_some_and(|it| it.component != chart.component) {
         name = name.sibling(format!("{} of {}", name.name, chart.component.name));
     }
     let helm = api::HelmResource {
-        name: chart.name().to_owned(),
+        name: chart_name.to_owned(),
         version: source.version.clone(),
         ..Default::default()
     };

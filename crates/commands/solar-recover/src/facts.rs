@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{bootstrap_ready, ready, registry_resolved, releases_rendered, report_problem};
 use solar_api::names::WRITER_ANNOTATION;
-use solar_api::{Target, TargetStatus};
+use solar_api::{ConnectSettings, Target, TargetStatus};
 use solar_core::charts::layout;
 use solar_core::naming::hash::sha256_hex;
 use solar_core::reporting::condition;
@@ -21,6 +21,7 @@ pub struct SeenTarget {
     pub cached: CachedTarget,
     pub status: TargetStatus,
     pub resource_version: Option<String>,
+    pub connect: ConnectSettings,
     writer: Option<String>,
     has_mirror: bool,
 }
@@ -32,6 +33,7 @@ impl From<Target> for SeenTarget {
             status: target.status.unwrap_or_default(),
             resource_version: target.metadata.resource_version,
             writer: target.metadata.annotations.and_then(|mut it| it.remove(WRITER_ANNOTATION)),
+            connect: target.spec.connect.unwrap_or_default(),
             has_mirror: target.spec.mirror_ref.is_some(),
         }
     }

@@ -30,6 +30,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use oci_registry::{Endpoint, OciError, RegistryClient};
+use solar_api::ConnectSettings;
 use solar_core::naming::object::ObjectName;
 
 pub use self::run::run;
@@ -59,11 +60,16 @@ pub trait Ports {
     /// Fails if the user's checkout has a commit that no set in `namespaces` records. The error names the `apply`.
     fn check_applied(&self, namespaces: &BTreeSet<Arc<str>>) -> impl Future<Output = Result<(), String>>;
 
-    /// Fails if no agent would accept a login for the address of the management cluster.
-    fn check_login(&self) -> Result<(), String>;
+    /// Fails if no agent would accept a login for the management cluster, at the address that a Target may have `stated`.
+    fn check_login(&self, stated: &ConnectSettings) -> Result<(), String>;
 
-    /// Creates the account of the agent of `target`, and returns a new login that is encrypted to `key`.
-    fn login(&self, target: &ObjectName, key: &str) -> impl Future<Output = Result<String, String>>;
+    /// Creates the account of the agent of `target`, and returns a new login that is encrypted to `key`, and when that expires.
+    fn login(
+        &self,
+        target: &ObjectName,
+        stated: &ConnectSettings,
+        key: &str,
+    ) -> impl Future<Output = Result<(String, Timestamp), String>>;
 
     /// Returns the client for registries.
     fn registries(&self) -> &RegistryClient;

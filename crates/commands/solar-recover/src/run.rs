@@ -71,18 +71,16 @@ pub async fn run(
             // The outdated Targets stop the rollouts, and show the restore to the next run. So they come last.
             recovery.pursue(&mut fleet, &mut work, ("Taking over", &recovery.outdated), |_| false).await;
         }
-        let nobody = &BTreeSet::new();
+        let none = &BTreeSet::new();
         let has_charts = recovery
-            .pursue(&mut fleet, &mut work, ("Taking over", nobody), |it| waits && it == Standing::AwaitsChart)
+            .pursue(&mut fleet, &mut work, ("Taking over", none), |it| waits && it == Standing::AwaitsChart)
             .await;
         for namespace in recovery.taken_back(&fleet, &work) {
             let result = if waits { marks::remove(client, &namespace).await } else { Ok(()) };
             unmarked.insert(namespace, result);
         }
         if waits && has_charts {
-            recovery
-                .pursue(&mut fleet, &mut work, ("Waiting for reports", nobody), Standing::is_awaited)
-                .await;
+            recovery.pursue(&mut fleet, &mut work, ("Waiting for reports", none), Standing::is_awaited).await;
         }
     };
     tokio::select! {
@@ -272,14 +270,16 @@ impl<'a, P: Ports> Recovery<'a, P> {
             Step::Annotate { renewal, login_for } => {
                 let writer = renewal.map(|it| target.new_writer(it, self.ports.now()));
                 if login_for.is_some() {
-                    self.ports.check_login()?;
+                    self.ports.check_login(&target.connect)?;
                 }
                 if writes {
                     let login = match login_for {
-                        Some(key) => Some(self.ports.login(name, key).await?),
+                        Some(key) => Some(self.ports.login(name, &target.connect, key).await?),
                         None => None,
                     };
-                    write::annotate(self.client, target, writer.as_deref(), login.as_deref()).await?;
+                    write::annotate(self.client, target, writer.as_deref(), login.as_ref().map(|it| &*it.0))
+                        .await?;
+                    done.expires = login.map(|it| it.1).or(done.expires);
                 }
                 done.writer = writer.or(done.writer.take());
                 done.key = login_for.take().or(done.key.take());
@@ -328,6 +328,8 @@ impl<'a, P: Ports> Recovery<'a, P> {
             detail,
             has_report: matches!(facts.report, Report::Current(_)),
             orphans: facts.orphans.len().saturating_sub(work.done.deleted.len()),
+            has_server: target.is_some_and(|it| it.connect.server.is_some()),
+            is_permanent: target.is_some_and(|it| it.connect.permanent == Some(true)),
             done: work.done,
         }
     }

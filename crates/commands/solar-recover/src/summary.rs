@@ -22,6 +22,10 @@ pub struct Row {
     pub detail: Option<String>,
     pub done: Done,
     pub has_report: bool,
+    /// Whether it names the address for its agent.
+    pub has_server: bool,
+    /// Whether its cluster should have a token that never expires.
+    pub is_permanent: bool,
     /// How many tags without an artifact stay in the registry.
     pub orphans: usize,
 }
@@ -90,6 +94,7 @@ impl Summary {
         for (standing, rows) in &groups {
             lines.extend(left(*standing, rows));
         }
+        lines.extend(expiry(rows));
         let has_holds = !held.is_empty();
         lines.extend(held);
         if has_holds || !is_untouched {
@@ -125,9 +130,33 @@ fn steps(rows: &[Row], is_dry_run: bool) -> Vec<String> {
     lines.into_iter().flatten().collect()
 }
 
+/// Says when the new logins expire, and lists the clusters that lose a permanent token by them.
+fn expiry(rows: &[Row]) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some(first) = rows.iter().filter_map(|it| it.done.expires).min() {
+        let sentence = format!(
+            "The new logins expire at {first}. An agent that has taken its login renews it. For a cluster that is off until then, run \
+             this again."
+        );
+        lines.extend([String::new(), sentence]);
+    }
+    let permanent: Vec<_> = rows.iter().filter(|it| it.is_permanent && it.done.key.is_some()).collect();
+    if !permanent.is_empty() {
+        let heading = format!(
+            "A new login is not permanent ({}). These need --permanent again:",
+            counted(permanent.len(), "Target")
+        );
+        lines.extend([String::new(), heading]);
+    }
+    let commands = permanent
+        .iter()
+        .map(|it| format!("    solar-controller connect {} --cluster-context CONTEXT --permanent", it.name));
+    lines.into_iter().chain(commands).collect()
+}
+
 /// Lists the Targets with one `standing`, each with its cause or its command.
 fn left(standing: Standing, rows: &[&Row]) -> Vec<String> {
-    let connect = "connect TARGET --cluster-context CONTEXT --reset server";
+    let connect = "connect TARGET --cluster-context CONTEXT";
     let (heading, command) = match standing {
         Standing::Reports | Standing::Unused => return Vec::new(),
         Standing::Stopped => ("Not recovered (COUNT). Correct the cause, and run this again:", None),
@@ -170,7 +199,8 @@ fn left(standing: Standing, rows: &[&Row]) -> Vec<String> {
     for row in rows {
         let detail = row.detail.as_ref().filter(|_| command.is_none() || standing.is_awaited());
         lines.extend(detail.map(|it| format!("  {}: {it}", row.name)));
-        let command = command.map(|it| it.replace("TARGET", &row.name.to_string()));
+        let reset = if command == Some(connect) && !row.has_server { " --reset server" } else { "" };
+        let command = command.map(|it| it.replace("TARGET", &row.name.to_string()) + reset);
         lines.extend(command.map(|it| format!("    solar-controller {it}")));
     }
     lines

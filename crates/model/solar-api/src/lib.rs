@@ -90,7 +90,7 @@ pub use rollout_status::{
     RolloutStatus, StagePhase, StageRecord, StageStatus, Stall, SuspendedTarget, TargetEdits, Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
-pub use target::{HeldRelease, Target, TargetSpec, TargetStatus};
+pub use target::{ConnectSettings, HeldRelease, Target, TargetSpec, TargetStatus};
 pub use target_report::{
     ChartState, Health, HealthState, ReportedChart, Restarts, StoppedRelease, TargetReport, TargetReportSpec,
     TargetReportStatus,

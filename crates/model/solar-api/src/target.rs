@@ -81,6 +81,54 @@ pub struct TargetSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub report_interval: Option<String>,
+    /// The settings that `connect` gives the cluster when it runs. It writes them here, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub connect: Option<ConnectSettings>,
+}
+
+/// The flags of `connect`. Without a field, the cluster keeps what it has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ConnectSettings {
+    /// `--server`, which `recover` uses, too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub server: Option<String>,
+    /// `--server-ca`, in PEM.
+    #[serde(default, rename = "serverCA", skip_serializing_if = "Option::is_none")]
+    pub server_ca: Option<String>,
+    /// `--proxy`, with `(hidden)` for its login.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy: Option<String>,
+    /// `--duration`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub duration: Option<String>,
+    /// `--permanent`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub permanent: Option<bool>,
+    /// `--flux-namespace`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub flux_namespace: Option<String>,
+    /// `--interval`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub interval: Option<String>,
+    /// `--service-account`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service_account: Option<String>,
+    /// `--agent-image`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_image: Option<String>,
+    /// `--read-only`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub read_only: Option<bool>,
+    /// `--agent-toleration`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_tolerations: Option<Vec<String>>,
+    /// `--agent-node-selector`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_node_selector: Option<BTreeMap<String, String>>,
+    /// `--agent-may-read`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub agent_may_read: Option<Vec<String>>,
 }
 
 /// The state of the Target's charts.

@@ -1,25 +1,32 @@
 name: fleet
 on:
   pull_request:
+  merge_group:
   push:
-    branches: [main]
-permissions: {contents: read}
+    branches: ["**"]
+permissions: {contents: read, packages: read}
 defaults:
   run: {shell: bash}
 jobs:
   plan:
-    if: github.event_name == 'pull_request'
+    # A skipped job counts as passed, so that of a push must not have the name of the required check.
+    name: ${{ github.event_name == 'push' && 'no plan' || 'plan' }}
+    if: github.event_name != 'push'
     runs-on: ubuntu-latest
-    container: registry.example.com/platform/fleet-tools:1
-    permissions: {contents: read, pull-requests: write}
+    container:
+      image: registry.example.com/platform/fleet-tools:1
+      credentials: {username: "${{ vars.IMAGE_USER }}", password: "${{ secrets.IMAGE_PASSWORD }}"}
+    permissions: {contents: read, packages: read, pull-requests: write}
     concurrency: {group: "plan-${{ github.ref }}", cancel-in-progress: true}
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0, submodules: recursive}
       # HEAD merges the pull request into its first parent. The base branch may have moved since.
-      - run: |
+      - env:
+          QUEUE_BASE: ${{ github.event.merge_group.base_sha }}
+        run: |
           git config --global --add safe.directory '*'
-          solar-controller plan --from-git HEAD^1 -R -f fleet/ -n fleet \
+          solar-controller plan --from-git "${QUEUE_BASE:-HEAD^1}" -R -f fleet/ -n fleet \
             --server-side --render -o markdown --fail-on uninstall,hold,bypass,danger,doubt | tee plan.md > "$GITHUB_STEP_SUMMARY"
       - name: Comment
         if: ${{ !cancelled() && github.event.pull_request.head.repo.full_name == github.repository }}
@@ -35,9 +42,11 @@ jobs:
           if [ -n "$id" ]; then send PATCH "comments/$id"; else send POST "$NUMBER/comments"; fi
   # `apply` has its own lock. `concurrency` would cancel a pending job, and nothing would follow that commit.
   apply:
-    if: github.event_name == 'push'
+    if: github.event_name == 'push' && github.ref_name == github.event.repository.default_branch
     runs-on: ubuntu-latest
-    container: registry.example.com/platform/fleet-tools:1
+    container:
+      image: registry.example.com/platform/fleet-tools:1
+      credentials: {username: "${{ vars.IMAGE_USER }}", password: "${{ secrets.IMAGE_PASSWORD }}"}
     environment: fleet
     env: {KUBECONFIG: /tmp/kubeconfig}
     steps:
@@ -55,7 +64,9 @@ jobs:
   follow:
     needs: apply
     runs-on: ubuntu-latest
-    container: registry.example.com/platform/fleet-tools:1
+    container:
+      image: registry.example.com/platform/fleet-tools:1
+      credentials: {username: "${{ vars.IMAGE_USER }}", password: "${{ secrets.IMAGE_PASSWORD }}"}
     environment: fleet-follow
     env: {KUBECONFIG: /tmp/kubeconfig}
     steps:

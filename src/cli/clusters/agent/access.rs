@@ -7,17 +7,19 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use net_settings::pem;
+use solar_api::ConnectSettings;
+use solar_explain::escape;
 use solar_terminal::duration;
 
 use crate::cli::args::connection::ConnectArgs;
 
-/// Where an agent finds the management cluster.
+/// Where an agent or a pipeline finds the management cluster.
 #[derive(Debug, Args)]
 pub struct ServerArgs {
-    /// Address at which the agent reaches the management cluster; that of your kubeconfig by default
+    /// Address at which the new logins reach the management cluster; that of your kubeconfig by default
     #[arg(long, value_name = "URL")]
     pub server: Option<url::Url>,
-    /// PEM file with the CA that the agent trusts for the management cluster; by default the CA in your kubeconfig
+    /// PEM file with the CA for that address; by default the CA in your kubeconfig
     #[arg(long, value_name = "FILE")]
     pub server_ca: Option<PathBuf>,
 }
@@ -31,23 +33,62 @@ impl ServerArgs {
         self.applied_to(connect.address().await?)
     }
 
-    fn applied_to(&self, mut address: kube::config::Cluster) -> Result<kube::config::Cluster, String> {
-        if let Some(server) = &self.server {
-            address.server = Some(server.as_str().trim_end_matches('/').to_owned());
-        }
-        if let Some(file) = &self.server_ca {
-            let failed = |why: String| format!("--server-ca {}: {why}", file.display());
-            let bytes = std::fs::read(file).map_err(|error| failed(error.to_string()))?;
-            let plain = pem::certificates(&bytes);
-            if plain == Err(pem::InvalidPem::Missing) || pem::text(&bytes).contains("PRIVATE KEY") {
-                return Err(failed("it must contain PEM certificates, and no key".to_owned()));
-            }
-            let plain = plain.map_err(|problem| failed(problem.to_string()))?;
-            address.certificate_authority_data = Some(STANDARD.encode(plain));
-            address.insecure_skip_tls_verify = None;
-        }
-        Ok(address)
+    /// Returns these flags as words for a shell.
+    pub(in crate::cli) fn words(&self) -> Vec<String> {
+        let server = self.server().map(|it| ("--server", solar_process::without_credentials(it)));
+        let ca = self.server_ca.as_ref().map(|it| ("--server-ca", it.display().to_string()));
+        server
+            .into_iter()
+            .chain(ca)
+            .flat_map(|(flag, value)| [flag.to_owned(), escape::word(&value)])
+            .collect()
     }
+
+    pub(in crate::cli) fn server(&self) -> Option<&str> {
+        self.server.as_ref().map(|it| it.as_str().trim_end_matches('/'))
+    }
+
+    /// Returns whether `--server` names another address than a Target has `stated`. The Target's CA then no longer counts.
+    pub(in crate::cli) fn moves(&self, stated: &ConnectSettings) -> bool {
+        self.server().zip(stated.server.as_deref()).is_some_and(|(own, it)| own != it.trim_end_matches('/'))
+    }
+
+    /// Returns `address` with these flags.
+    pub(in crate::cli) fn applied_to(
+        &self,
+        mut address: kube::config::Cluster,
+    ) -> Result<kube::config::Cluster, String> {
+        address.server = self.server().map(str::to_owned).or(address.server);
+        let Some(file) = &self.server_ca else { return Ok(address) };
+        let bytes = std::fs::read(file).map_err(|error| error.to_string());
+        bytes
+            .and_then(|it| with_ca(address, &it))
+            .map_err(|why| format!("--server-ca {}: {why}", file.display()))
+    }
+}
+
+fn with_ca(address: kube::config::Cluster, bytes: &[u8]) -> Result<kube::config::Cluster, String> {
+    let plain = pem::certificates(bytes);
+    if plain == Err(pem::InvalidPem::Missing) || pem::text(bytes).contains("PRIVATE KEY") {
+        return Err("it must contain PEM certificates, and no key".to_owned());
+    }
+    let certificate_authority_data = Some(STANDARD.encode(plain.map_err(|problem| problem.to_string())?));
+    Ok(kube::config::Cluster { certificate_authority_data, insecure_skip_tls_verify: None, ..address })
+}
+
+/// Returns `address` with the server and the CA that a Target has `stated`.
+pub(in crate::cli) fn as_stated(
+    mut address: kube::config::Cluster,
+    stated: &ConnectSettings,
+) -> Result<kube::config::Cluster, String> {
+    if let Some(server) = &stated.server {
+        let url = url::Url::parse(server).ok().filter(url::Url::has_host);
+        let url =
+            url.ok_or("spec.connect.server of the Target: write it like https://hub.example.com:6443")?;
+        address.server = Some(url.as_str().trim_end_matches('/').to_owned());
+    }
+    let Some(ca) = &stated.server_ca else { return Ok(address) };
+    with_ca(address, ca.as_bytes()).map_err(|why| format!("spec.connect.serverCA of the Target: {why}"))
 }
 
 /// How an agent reaches the management cluster.
@@ -84,11 +125,17 @@ impl AccessArgs {
 
     fn with_proxy(&self, mut address: kube::config::Cluster) -> Result<kube::config::Cluster, String> {
         if let Some(proxy) = &self.proxy {
-            if !["http", "https", "socks5"].contains(&proxy.scheme()) {
-                return Err("--proxy is not an address such as http://proxy.example.com:3128".to_owned());
-            }
-            address.proxy_url = Some(proxy.to_string());
+            address.proxy_url =
+                Some(self::proxy(proxy.as_str()).map_err(|_| format!("--proxy is {NO_PROXY}"))?);
         }
         Ok(address)
     }
+}
+
+const NO_PROXY: &str = "not an address such as http://proxy.example.com:3128";
+
+/// Checks the address of a proxy. The error does not quote it, because it may have a password.
+pub(in crate::cli) fn proxy(text: &str) -> Result<String, String> {
+    let url = url::Url::parse(text).ok().filter(|it| ["http", "https", "socks5"].contains(&it.scheme()));
+    url.map(String::from).ok_or_else(|| format!("it is {NO_PROXY}"))
 }

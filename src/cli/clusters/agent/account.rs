@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use clap::Args;
+use jiff::Timestamp;
 use k8s_openapi::api::authorization::v1::ResourceAttributes;
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
@@ -236,6 +237,12 @@ impl<'a> Account<'a> {
         Ok(token)
     }
 
+    /// Returns the duration to which the API server shortens a default token. A cluster with that duration has not chosen it.
+    pub async fn longest_token(&self) -> Option<Duration> {
+        let token = Token::request(&self.connection.client, &self.name, DEFAULT_DURATION).await.ok()?;
+        Some(token.validity.lifetime().unsigned_abs())
+    }
+
     /// Returns the token that never expires. Kubernetes writes it to a Secret, and it is valid as long as that exists.
     pub async fn permanent_token(&self) -> Result<String, String> {
         self.apply::<Secret>(self.token_secret()).await?;
@@ -246,16 +253,18 @@ impl<'a> Account<'a> {
         Ok(token)
     }
 
-    /// Creates the account and a token. Returns them with `address` as a text that only the agent with `agent_key` can read.
+    /// Creates the account and a token. Returns them with `address` as a text that only the agent with `agent_key` can read, and when that expires.
     pub async fn sealed_login(
         &self,
         address: &kube::config::Cluster,
         agent_key: &str,
-    ) -> Result<String, String> {
+    ) -> Result<(String, Timestamp), String> {
         login::check(address)?;
         self.create().await?;
         let token = Token::request(&self.connection.client, &self.name, DEFAULT_DURATION).await?;
-        login::seal(&Login { address: address.clone(), token: token.text }, self.target, agent_key)
+        let sealed =
+            login::seal(&Login { address: address.clone(), token: token.text }, self.target, agent_key)?;
+        Ok((sealed, token.validity.expires))
     }
 
     /// Returns the agent's kubeconfig.

@@ -24,17 +24,17 @@ fn is_key(text: &str) -> bool {
     !text.is_empty() && text.chars().all(|it| it.is_ascii_alphanumeric() || "-_./".contains(it))
 }
 
-fn toleration(text: &str) -> Result<Toleration, String> {
+pub(in crate::cli) fn toleration(text: &str) -> Result<Toleration, String> {
     let (taint, effect) = text.split_once(':').map_or((text, None), |(taint, effect)| (taint, Some(effect)));
     let (key, value) = taint.split_once('=').map_or((taint, None), |(key, value)| (key, Some(value)));
-    if !is_key(key) || effect.is_some_and(|it| !EFFECTS.contains(&it)) {
+    if !(is_key(key) || taint == "*") || effect.is_some_and(|it| !EFFECTS.contains(&it)) {
         return Err(format!(
             "write it like dedicated=infra:NoSchedule. The effects are {}",
             EFFECTS.join(", ")
         ));
     }
     Ok(Toleration {
-        key: Some(key.to_owned()),
+        key: (key != "*").then(|| key.to_owned()),
         operator: Some(if value.is_some() { "Equal" } else { "Exists" }.to_owned()),
         value: value.map(str::to_owned),
         effect: effect.map(str::to_owned),
@@ -49,7 +49,7 @@ fn node_label(text: &str) -> Result<(String, String), String> {
 }
 
 /// Returns the plural and the API group.
-fn resource(text: &str) -> Result<(String, String), String> {
+pub(in crate::cli) fn resource(text: &str) -> Result<(String, String), String> {
     let (plural, group) = text.split_once('.').unwrap_or((text, ""));
     if plural.is_empty()
         || !text.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || "-.".contains(it))
@@ -77,6 +77,7 @@ mod tests {
             ),
             ("a:NoExecute", json!({ "key": "a", "operator": "Exists", "effect": "NoExecute" })),
             ("a", json!({ "key": "a", "operator": "Exists" })),
+            ("*", json!({ "operator": "Exists" })),
             ("a:noschedule", json!(null)),
             ("=b", json!(null)),
         ] {

@@ -61,7 +61,7 @@ pub struct ConnectClusterArgs {
     /// How the agent reaches the management cluster.
     #[command(flatten)]
     pub access: AccessArgs,
-    /// Settings to return to their defaults, named like their flags and separated by commas. A connected cluster keeps all others
+    /// Settings to return to their defaults, named like their flags and separated by commas. The Target and its cluster keep all others
     /// that you do not pass
     #[arg(long, value_enum, value_delimiter = ',', value_name = "SETTING")]
     pub reset: Vec<Setting>,

@@ -25,7 +25,10 @@ pub(super) fn faulty_flux(version: &str) -> Option<String> {
     let mut numbers = version.trim_start_matches('v').split(['.', '-', '+']).map(|it| it.parse::<u32>().ok());
     let (fault, fixed) = match [numbers.next()??, numbers.next()??, numbers.next()??] {
         [2, 7, 0..=4] => ("lets the status of a failing HelmRelease grow without end", "2.7.5"),
-        [2, 8, 0..=2] => ("can fail to render a chart that has `---` within its content", "2.8.3"),
+        [2, 8, 0..=2] => ("can fail to render a chart that has `---` within its content", "2.9.3"),
+        [2, 10, 0] => {
+            ("cannot verify signatures if the registry's token service is on another private host", "2.10.1")
+        }
         _ => return None,
     };
     Some(format!("Flux {version} {fault}. Upgrade it to {fixed} or a later patch version"))
@@ -218,10 +221,12 @@ mod tests {
 
     #[test]
     fn only_the_faulty_patch_versions_of_flux_get_a_warning() {
-        for version in ["v2.7.0", "v2.7.4", "2.8.0", "v2.8.2+vendor.1", "v2.8.0-rc.1"] {
+        for version in ["v2.7.0", "v2.7.4", "2.8.0", "v2.8.2+vendor.1", "v2.8.0-rc.1", "v2.10.0"] {
             assert!(faulty_flux(version).is_some(), "{version}");
         }
-        for version in ["v2.6.4", "v2.7.5", "v2.7.10", "v2.8.3", "v2.9.0", "v1.7.0", "v2.7", "latest"] {
+        for version in
+            ["v2.6.4", "v2.7.5", "v2.7.10", "v2.8.3", "v2.9.0", "v2.10.1", "v1.7.0", "v2.7", "latest"]
+        {
             assert_eq!(faulty_flux(version), None);
         }
     }

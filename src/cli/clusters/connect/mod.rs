@@ -9,6 +9,7 @@ mod delivered;
 mod plan;
 mod pull_secrets;
 mod settings;
+mod stated;
 mod target_file;
 mod wait;
 mod write;
@@ -17,16 +18,18 @@ use std::time::Duration;
 
 use kube::api::Api;
 use solar_cluster::{Connection, explain};
+use solar_core::naming::identity::FLUX_NAMESPACE;
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 use solar_terminal::warn;
 
 pub use self::args::ConnectClusterArgs;
 use self::cluster::TargetCluster;
+use self::plan::Known;
 use super::agent::account::Account;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Cluster, Namespaced, kind_name};
-use crate::cli::args::connection;
+use crate::cli::args::connection::{self, namespace_name};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -58,12 +61,15 @@ pub fn run(args: &ConnectClusterArgs) -> Result<(), String> {
                 .replace("--kubeconfig", "--cluster-kubeconfig")
         })?;
         let bindings = cluster::role_bindings(&client, &url).await?;
-        let namespace =
-            args.flux_namespace.clone().map_or_else(|| settings::flux_namespace(&bindings), Ok)?;
+        let known = Known::read(&management, &name, args).await?;
+        let usual = known.settings().flux_namespace.map(|it| namespace_name(&it)).transpose();
+        let usual = usual.map_err(|why| format!("spec.connect.fluxNamespace of the Target: {why}"))?;
+        let found = || settings::flux_namespace(&bindings, usual.as_deref().unwrap_or(FLUX_NAMESPACE));
+        let namespace = args.flux_namespace.clone().map_or_else(found, Ok)?;
         let cluster = TargetCluster { client, url, namespace: &namespace };
         let job =
             Job { args, name: &name, management: &management, cluster, account, clock: Clock::machine() };
-        let plan = Box::pin(job.plan(&bindings)).await?;
+        let plan = Box::pin(job.plan(&bindings, known)).await?;
         if args.dry_run { job.print(&plan) } else { Box::pin(job.carry_out(plan)).await }
     }))
 }
@@ -85,10 +91,11 @@ impl Job<'_> {
 
     /// Returns the object on the management cluster that is named like the Target.
     async fn find<K: Namespaced>(&self) -> Result<Option<K>, String> {
-        let what = format!("{} {}", kind_name::<K>(), self.name);
-        self.api()
-            .get_opt(&self.name.name)
-            .await
-            .map_err(|error| explain(&what, &self.management.url, &error.into()))
+        find(self.management, self.name).await
     }
+}
+
+async fn find<K: Namespaced>(management: &Connection, name: &ObjectName) -> Result<Option<K>, String> {
+    let found = Api::namespaced(management.client.clone(), &name.namespace).get_opt(&name.name).await;
+    found.map_err(|error| explain(&format!("{} {name}", kind_name::<K>()), &management.url, &error.into()))
 }

@@ -8,16 +8,17 @@ use kube::api::ListParams;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solar_api::names::SET_LABEL;
-use solar_api::{ObjectReference, Registry, Target, TargetReport, TargetSpec};
-use solar_cluster::explain;
+use solar_api::{ConnectSettings, ObjectReference, Registry, Target, TargetReport, TargetSpec};
+use solar_cluster::{Connection, explain};
 use solar_core::charts::layout;
+use solar_core::naming::identity::FLUX_NAMESPACE;
 use solar_core::naming::object::ObjectName;
 use solar_core::target_report::{CachedReport, Silence, standing};
 use solar_core::targets::CachedTarget;
 
 use super::settings::{self, Installed, Login, Setting, Settings};
 use super::target_file::TargetFile;
-use super::{Job, checks, delivered, note, warning};
+use super::{ConnectClusterArgs, Job, checks, delivered, find, note, stated, warning};
 use crate::agent::token;
 use crate::cli::clusters::agent::manifests::is_in_chart;
 use crate::cli::clusters::bootstrap::{self, BootstrapArgs, Objects};
@@ -43,13 +44,51 @@ pub(super) struct Plan {
     pub agent_settings: Option<Value>,
 }
 
+/// The Target on the management cluster, and the file of `--output`.
+pub(super) struct Known {
+    stored: Option<Target>,
+    file: Option<TargetFile>,
+}
+
+impl Known {
+    pub async fn read(
+        management: &Connection,
+        name: &ObjectName,
+        args: &ConnectClusterArgs,
+    ) -> Result<Self, String> {
+        let file = args.output.as_deref().map(|folder| TargetFile::read(folder, name)).transpose()?;
+        Ok(Self { stored: find(management, name).await?, file })
+    }
+
+    fn target(&self) -> Option<Target> {
+        self.stored.clone().or_else(|| self.file.as_ref()?.target())
+    }
+
+    pub fn settings(&self) -> ConnectSettings {
+        self.target().and_then(|it| it.spec.connect).unwrap_or_default()
+    }
+}
+
 impl Job<'_> {
     /// Reads both clusters, and runs all checks that need no write.
-    pub(super) async fn plan(&self, bindings: &[ClusterRoleBinding]) -> Result<Plan, String> {
+    pub(super) async fn plan(&self, bindings: &[ClusterRoleBinding], known: Known) -> Result<Plan, String> {
         let Self { args, name, management, cluster, .. } = self;
         let installed = cluster.installed(bindings).await?;
         let default_account = cluster.check_flux().await?;
-        let [defaults, present, mut wanted] = self.settings(&installed).await?;
+        let stated = stated::remaining(&known.settings(), args);
+        let [defaults, present, mut wanted] = self.settings(&installed, &stated).await?;
+        let flux_namespace = (cluster.namespace != FLUX_NAMESPACE).then(|| cluster.namespace.to_owned());
+        let mut recorded = ConnectSettings { flux_namespace, ..wanted.recorded(&stated, args, &defaults) };
+        let is_chosen = stated.duration.is_some() || args.access.duration.is_some();
+        if recorded.duration.is_some()
+            && !is_chosen
+            && self.account.longest_token().await == Some(wanted.duration)
+        {
+            recorded.duration = None;
+        }
+        if args.flux_namespace.is_none() && installed.pod.is_none() && stated.flux_namespace.is_some() {
+            note(&format!("The cluster gets --flux-namespace {}, as the Target says.", cluster.namespace));
+        }
         cluster.check_account(wanted.service_account.as_deref(), default_account.as_deref()).await?;
         let delivered = cluster.delivered_agent().await?;
         if let Some((_, owner)) = &delivered {
@@ -63,10 +102,9 @@ impl Job<'_> {
         let listed = self.api::<Registry>().list(&ListParams::default()).await;
         let mut registries =
             listed.map_err(|error| explain("Registries", &management.url, &error.into()))?.items;
-        let file = args.output.as_deref().map(|folder| TargetFile::read(folder, name)).transpose()?;
-        let stored = self.find::<Target>().await?;
-        let target = self.wanted_target(stored.clone().or_else(|| file.as_ref()?.target()), &registries)?;
-        let text = file.as_ref().map(|it| it.new_text(&target, &args.label)).transpose()?.flatten();
+        let target = self.wanted_target(known.target(), &registries, recorded)?;
+        let Known { stored, file } = known;
+        let text = file.as_ref().map(|it| it.new_text(&target, args)).transpose()?.flatten();
         if installed.source.is_none() && installed.release.is_none() && stored.is_some() {
             self.check_other_cluster(&target).await?;
         }
@@ -106,7 +144,7 @@ impl Job<'_> {
             }
         }
         let copies = self.pull_secrets(&registries, &secrets).await?;
-        for sentence in settings::sentences(&installed, [&defaults, &present, &wanted]) {
+        for sentence in settings::sentences(&installed, &stated, [&defaults, &present, &wanted]) {
             note(&sentence);
         }
         Ok(Plan {
@@ -125,7 +163,11 @@ impl Job<'_> {
     }
 
     /// Returns the default, the present and the wanted settings.
-    async fn settings(&self, installed: &Installed) -> Result<[Settings; 3], String> {
+    async fn settings(
+        &self,
+        installed: &Installed,
+        stated: &ConnectSettings,
+    ) -> Result<[Settings; 3], String> {
         let args = self.args;
         if installed.kubeconfig.is_some() && installed.address().is_none() {
             warning(
@@ -140,14 +182,16 @@ impl Job<'_> {
             Some(uid) if self.account.lacks_uid(&uid).await => Login::Unknown,
             _ => Login::Plausible,
         };
-        let wanted = present.with(args, &defaults, login)?;
+        let wanted = present.with(stated, args, &defaults, login)?;
         match image {
             Err(why) if wanted.image.is_none() => {
                 return Err(format!(
                     "the image for the agent is not known, because {why}. Pass it with --agent-image"
                 ));
             }
-            Ok(image) if installed.pod.is_none() && args.agent_image.is_none() => {
+            Ok(image)
+                if installed.pod.is_none() && args.agent_image.is_none() && stated.agent_image.is_none() =>
+            {
                 note(&format!("The agent gets the controller's image, {image}."));
             }
             _ => {}
@@ -192,8 +236,13 @@ impl Job<'_> {
         Ok(())
     }
 
-    /// Returns the Target with its labels. `known` is from the management cluster, or else from the file of `--output`.
-    fn wanted_target(&self, known: Option<Target>, registries: &[Registry]) -> Result<Target, String> {
+    /// Returns the Target with its labels and the `recorded` settings. `known` is from the management cluster, or else from the file of `--output`.
+    fn wanted_target(
+        &self,
+        known: Option<Target>,
+        registries: &[Registry],
+        recorded: ConnectSettings,
+    ) -> Result<Target, String> {
         let Self { args, name, .. } = self;
         let mut target = if let Some(known) = known {
             known
@@ -225,6 +274,15 @@ impl Job<'_> {
                     "Target {name} comes from git: set the label {key} there too, or pass --output"
                 ));
             }
+        }
+        if target.spec.connect.clone().unwrap_or_default() != recorded {
+            if is_only_in_git {
+                warning(&format!(
+                    "Target {name} comes from git: set its spec.connect to {} there too, or repeat this command with --output",
+                    json!(recorded)
+                ));
+            }
+            target.spec.connect = Some(recorded).filter(|it| *it != ConnectSettings::default());
         }
         Ok(target)
     }

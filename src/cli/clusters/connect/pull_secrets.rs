@@ -9,11 +9,14 @@ use kube::{Api, ResourceExt as _};
 use serde_json::{Value, json};
 use solar_api::Registry;
 use solar_cluster::{explain, get};
+use solar_core::access::cloud::Cloud;
 use solar_core::naming::object::ObjectName;
 
 use super::{Job, checks, warning};
 
 const DOCKER_CONFIG: &str = ".dockerconfigjson";
+const EXPIRING: &str = "a token that expires within hours, after which the cluster could pull nothing. A Registry with \
+                        targetProvider needs no Secret";
 
 impl Job<'_> {
     /// Returns the copies of the Secrets in `--pull-secret`, and of the `needed` Secrets that the cluster lacks.
@@ -49,6 +52,9 @@ impl Job<'_> {
             beside(naming.ok_or("it is not the pull Secret of a Registry of the Target's namespace")?, name);
         let secret: Secret = get(self.management, &name).await?;
         docker_config(&secret).ok_or_else(|| format!("Secret {name} has no valid {DOCKER_CONFIG}"))?;
+        if expires(&secret) {
+            return Err(format!("Secret {name} has {EXPIRING}"));
+        }
         self.push_login(&name, &secret, registries).await?.map_or(Ok(secret), Err)
     }
 
@@ -91,6 +97,9 @@ impl Job<'_> {
             // An account that only connects clusters should not be able to read the push Secret, so that is no fault.
             if let Ok(Some(why)) = self.push_login(&full_name, &secret, registries).await {
                 warning(&format!("{why}. Give clusters a user that can only pull"));
+            }
+            if expires(&secret) {
+                warning(&format!("Secret {full_name} has {EXPIRING}. Have its copy renewed"));
             }
             let copy_name = checks::name_on_cluster(name, &config, registries)?;
             // The documented way to change a pull password delivers an immutable Secret. Kubernetes would refuse to overwrite it
@@ -156,6 +165,11 @@ fn logins(secret: &Secret) -> BTreeSet<String> {
     forms.flatten().filter(|it| !it.is_empty() && it != ":").collect()
 }
 
+/// Returns whether a login in `secret` is a token of a cloud.
+fn expires(secret: &Secret) -> bool {
+    logins(secret).iter().any(|it| it.split_once(':').is_some_and(|(user, _)| Cloud::of_user(user).is_some()))
+}
+
 fn shares_login(pull: &Secret, push: &Secret) -> bool {
     !logins(pull).is_disjoint(&logins(push))
 }
@@ -171,6 +185,16 @@ mod tests {
 
     fn docker(auths: &Value) -> Secret {
         secret(&[(DOCKER_CONFIG, &json!({ "auths": auths }).to_string())])
+    }
+
+    #[test]
+    fn a_token_of_a_cloud_is_recognized() {
+        for (login, expected) in [("AWS:t", true), ("_json_key:t", false)] {
+            assert_eq!(
+                expires(&docker(&json!({ "a.example": { "auth": STANDARD.encode(login) } }))),
+                expected
+            );
+        }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The settings of a connected cluster. Its objects are their only record, so they are also known for clusters of earlier releases.
+//! The settings of a connected cluster. They are read from its objects, so they are also known if its Target has no record of them.
 
 use std::time::Duration;
 
@@ -7,12 +7,15 @@ use k8s_openapi::api::core::v1::{Container, PodSpec, Toleration};
 use k8s_openapi::api::rbac::v1::ClusterRoleBinding;
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
-use solar_core::naming::identity::FLUX_NAMESPACE;
+use solar_api::ConnectSettings;
 
 use super::ConnectClusterArgs;
 use crate::agent::token::{self, NAME, Token};
 use crate::cli::clusters::agent::account::DEFAULT_DURATION;
 use crate::cli::clusters::agent::options::AgentOptions;
+
+/// Stands for the login in an address.
+pub(super) const HIDDEN: &str = "(hidden)@";
 
 /// A setting that a cluster keeps, named like its flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -141,17 +144,24 @@ impl Settings {
         }
     }
 
-    /// Returns these settings after `--reset`, and then with the other flags.
+    /// Returns these settings after `--reset`, with those that the Target has `stated`, and then with the other flags.
     ///
     /// # Errors
-    /// If `--server-ca` or `--proxy` cannot be used, or if the address may be that of another management cluster.
-    pub fn with(&self, args: &ConnectClusterArgs, defaults: &Self, login: Login) -> Result<Self, String> {
+    /// If a value cannot be used, or if the address may be that of another management cluster.
+    pub fn with(
+        &self,
+        stated: &ConnectSettings,
+        args: &ConnectClusterArgs,
+        defaults: &Self,
+        login: Login,
+    ) -> Result<Self, String> {
         let mut kept = self.clone();
         args.reset.iter().for_each(|setting| kept.take(*setting, defaults));
-        if self.has_outdated_ca(args, defaults, login)? {
+        if self.has_outdated_ca(stated, args, defaults, login)? {
             kept.take(Setting::ServerCa, defaults);
             kept.address.tls_server_name.clone_from(&defaults.address.tls_server_name);
         }
+        kept.take_stated(stated)?;
         let (access, given) = (&args.access, &args.agent_options);
         if !given.tolerations.is_empty() {
             kept.agent.tolerations.clone_from(&given.tolerations);
@@ -178,12 +188,14 @@ impl Settings {
     /// Returns whether the CA of the user's kubeconfig replaces this one. A CA belongs to one address of one management cluster.
     fn has_outdated_ca(
         &self,
+        stated: &ConnectSettings,
         args: &ConnectClusterArgs,
         defaults: &Self,
         login: Login,
     ) -> Result<bool, String> {
         let (present, own) = (&self.address, &defaults.address);
-        let named = args.access.endpoint.server.as_ref().map(|it| it.as_str().trim_end_matches('/'));
+        let named =
+            args.access.endpoint.server().or(stated.server.as_deref().map(|it| it.trim_end_matches('/')));
         let named = named.or(own.server.as_deref().filter(|_| args.reset.contains(&Setting::Server)));
         // With the same CA, the account was only revoked.
         let has_same_ca =
@@ -231,7 +243,7 @@ impl Settings {
     }
 
     /// Returns the value of `setting`, which may contain a password.
-    fn value(&self, setting: Setting) -> Option<String> {
+    pub fn value(&self, setting: Setting) -> Option<String> {
         let switch = |is_on| Some(if is_on { "on" } else { "off" }.to_owned());
         let list = |items: Vec<String>| Some(items.join(",")).filter(|it| !it.is_empty());
         let pairs = |pairs: &[(String, String)], separator: char| {
@@ -266,12 +278,12 @@ impl Settings {
     }
 
     /// Returns the value of `setting` for the user.
-    fn shown(&self, setting: Setting) -> String {
+    pub fn shown(&self, setting: Setting) -> String {
         let value = self.value(setting).unwrap_or_else(|| "none".to_owned());
         match (setting, value.rsplit_once('@')) {
             (Setting::Server | Setting::Proxy, Some((login, host))) => {
                 let scheme = login.split_once("://").map(|(scheme, _)| format!("{scheme}://"));
-                format!("{}(hidden)@{host}", scheme.unwrap_or_default())
+                format!("{}{HIDDEN}{host}", scheme.unwrap_or_default())
             }
             _ => value,
         }
@@ -283,22 +295,33 @@ impl Settings {
     }
 }
 
-fn as_taint(Toleration { key, value, effect, .. }: &Toleration) -> String {
+pub(super) fn as_taint(Toleration { key, value, effect, .. }: &Toleration) -> String {
     let part =
         |mark: &str, text: &Option<String>| text.as_ref().map(|it| format!("{mark}{it}")).unwrap_or_default();
     format!("{}{}{}", key.as_deref().unwrap_or("*"), part("=", value), part(":", effect))
 }
 
-/// Returns a sentence for each setting that changes, and another for the unchanged settings that differ from their defaults.
-pub(super) fn sentences(installed: &Installed, [defaults, present, wanted]: [&Settings; 3]) -> Vec<String> {
-    let (mut sentences, mut kept) = (Vec::new(), Vec::new());
-    for &setting in Setting::value_variants().iter().filter(|it| installed.holds(**it)) {
-        let (name, value) = (setting.name(), wanted.shown(setting));
-        if wanted.differs(present, setting) {
-            sentences.push(format!("--{name} changes from {} to {value}.", present.shown(setting)));
+/// Returns a sentence for each setting that changes, one for those that a new cluster gets because its Target has `stated` them, and one
+/// for the unchanged settings that differ from their defaults.
+pub(super) fn sentences(
+    installed: &Installed,
+    stated: &ConnectSettings,
+    [defaults, present, wanted]: [&Settings; 3],
+) -> Vec<String> {
+    let (mut sentences, mut new, mut kept) = (Vec::new(), Vec::new(), Vec::new());
+    for &setting in Setting::value_variants() {
+        let (name, value, is_stated) = (setting.name(), wanted.shown(setting), setting.is_in(stated));
+        if !installed.holds(setting) {
+            new.extend(is_stated.then(|| format!("--{name} {value}")));
+        } else if wanted.differs(present, setting) {
+            let cause = if is_stated { ", as the Target says" } else { "" };
+            sentences.push(format!("--{name} changes from {} to {value}{cause}.", present.shown(setting)));
         } else if wanted.differs(defaults, setting) {
             kept.push(format!("--{name} {value}"));
         }
+    }
+    if !new.is_empty() {
+        sentences.push(format!("The cluster gets {}, as the Target says.", new.join(", ")));
     }
     if !kept.is_empty() {
         sentences.push(format!(
@@ -316,14 +339,14 @@ fn of_agent(binding: &ClusterRoleBinding) -> Option<(&str, &str)> {
     Some((namespace, rest))
 }
 
-/// Returns the namespace of Flux: that of the cluster's agent, if it has one.
+/// Returns the namespace of Flux: that of the cluster's agent, or else the `usual` one.
 ///
 /// Only a ClusterRoleBinding counts as evidence. A tenant could create the agent's other objects, and would get its token.
-pub(super) fn flux_namespace(bindings: &[ClusterRoleBinding]) -> Result<String, String> {
+pub(super) fn flux_namespace(bindings: &[ClusterRoleBinding], usual: &str) -> Result<String, String> {
     let agents = bindings.iter().filter_map(of_agent).filter(|(_, rest)| rest.is_empty());
     match agents.map(|(namespace, _)| namespace).collect::<Vec<_>>()[..] {
         [namespace] => Ok(namespace.to_owned()),
-        ref all if all.is_empty() || all.contains(&FLUX_NAMESPACE) => Ok(FLUX_NAMESPACE.to_owned()),
+        ref all if all.is_empty() || all.contains(&usual) => Ok(usual.to_owned()),
         ref all => Err(format!(
             "the cluster has agents in the namespaces {}: choose one with --flux-namespace",
             all.join(", ")
@@ -342,7 +365,7 @@ pub(super) fn may_read(bindings: &[ClusterRoleBinding], namespace: &str) -> Vec<
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use base64::Engine as _;
     use base64::engine::general_purpose::URL_SAFE_NO_PAD;
     use clap::{Args as _, FromArgMatches as _};
@@ -369,12 +392,12 @@ mod tests {
         }
     }
 
-    fn expiring() -> Installed {
+    pub fn expiring() -> Installed {
         let account = json!({ "namespace": "fleet", "serviceaccount": { "name": "a", "uid": "1" } });
         installed(&json!({ "iat": 0, "exp": 7_200, "kubernetes.io": account }))
     }
 
-    fn args(flags: &str) -> ConnectClusterArgs {
+    pub fn args(flags: &str) -> ConnectClusterArgs {
         let line = ["connect", "a", "--cluster-context=a"].into_iter().chain(flags.split_whitespace());
         let matches = ConnectClusterArgs::augment_args(clap::Command::new("connect")).get_matches_from(line);
         ConnectClusterArgs::from_arg_matches(&matches).unwrap()
@@ -384,8 +407,9 @@ mod tests {
         let own = serde_json::from_value(json!({ "server": "https://inner.example" })).unwrap();
         let defaults = Settings::defaults(own, Some("agent:2".to_owned()));
         let present = Settings::of(installed, &defaults);
-        let wanted = present.with(&args(flags), &defaults, Login::Plausible).unwrap();
-        sentences(installed, [&defaults, &present, &wanted])
+        let wanted =
+            present.with(&ConnectSettings::default(), &args(flags), &defaults, Login::Plausible).unwrap();
+        sentences(installed, &ConnectSettings::default(), [&defaults, &present, &wanted])
     }
 
     #[test]
@@ -416,14 +440,18 @@ mod tests {
             (at("outer", "old"), Unknown, "--reset=server", "https://own new new"),
             (at("outer", "new"), Unknown, "", "https://outer new new"),
         ] {
-            let found = present.with(&args(flags), &own, login).map(|Settings { address: it, .. }| {
-                [it.server, it.certificate_authority_data, it.tls_server_name].map(Option::unwrap).join(" ")
-            });
+            let found = present.with(&ConnectSettings::default(), &args(flags), &own, login).map(
+                |Settings { address: it, .. }| {
+                    [it.server, it.certificate_authority_data, it.tls_server_name]
+                        .map(Option::unwrap)
+                        .join(" ")
+                },
+            );
             let found = found.unwrap_or_else(|why| why);
             assert!(found.contains(expected), "{login:?} {flags}: {expected}: {found}");
         }
         own.address.insecure_skip_tls_verify = Some(true);
-        let kept = at("own", "old").with(&args(""), &own, Plausible).unwrap();
+        let kept = at("own", "old").with(&ConnectSettings::default(), &args(""), &own, Plausible).unwrap();
         assert_eq!(kept.address.insecure_skip_tls_verify, None);
     }
 
@@ -502,7 +530,7 @@ mod tests {
             (vec![a, usual], Some("flux-system")),
             (vec![a, b], None),
         ] {
-            assert_eq!(flux_namespace(&bindings(&all)).ok().as_deref(), expected, "{all:?}");
+            assert_eq!(flux_namespace(&bindings(&all), "flux-system").ok().as_deref(), expected, "{all:?}");
         }
         let all =
             bindings(&[a, ("solar-agent-a:engines.shop.example", "a"), ("solar-agent-b:services", "b")]);

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use kube::ResourceExt as _;
 use serde_json::{Value, json};
 use solar_api::names::{LAST_APPLIED_ANNOTATION, SET_LABEL};
-use solar_api::{GROUP, Target};
+use solar_api::{ConnectSettings, GROUP, Target};
 use solar_core::naming::object::ObjectName;
 use solar_input::write::{self, Existing};
 
-use super::{note, warning};
+use super::{ConnectClusterArgs, note, stated, warning};
 use crate::cli::clusters::agent::account::yaml;
 
 /// The names of files that mean something else in a repository.
@@ -66,13 +66,13 @@ impl TargetFile {
         self.existing.as_ref().map(|(_, target)| portable(target))
     }
 
-    /// Returns the text to write, if any. An existing file only gets the `labels` from the command line, because git may be ahead of
+    /// Returns the text to write, if any. An existing file only gets the labels and the settings from the command line, and the settings that it lacks, because git may be ahead of
     /// the management cluster, which has `target`.
     ///
     /// # Errors
     /// If that would lose an edit.
-    pub fn new_text(&self, target: &Target, labels: &[(String, String)]) -> Result<Option<String>, String> {
-        let path = self.path.display();
+    pub fn new_text(&self, target: &Target, args: &ConnectClusterArgs) -> Result<Option<String>, String> {
+        let (path, labels) = (self.path.display(), &args.label);
         let Some((text, in_file)) = &self.existing else {
             if target.labels().contains_key(SET_LABEL) {
                 warning(&format!(
@@ -83,15 +83,28 @@ impl TargetFile {
         };
         let mut labelled = in_file.clone();
         labelled.labels_mut().extend(labels.iter().cloned());
+        let [before, recorded] = [in_file, target].map(|it| it.spec.connect.clone().unwrap_or_default());
+        let settings = stated::for_file(&before, &recorded, args);
+        if settings != before {
+            labelled.spec.connect = Some(settings.clone()).filter(|it| *it != ConnectSettings::default());
+        }
         if (portable(&labelled).labels(), &labelled.spec) != (portable(target).labels(), &target.spec) {
             warning(&format!(
                 "the Target has other labels or another spec than {path}, which `apply` will set"
             ));
         }
-        if labelled.labels() == in_file.labels() {
+        if labelled == *in_file {
             return Ok(None);
         }
         if manifest(in_file)?.trim_end() != text.trim_end() {
+            // The cluster and its Target get the settings all the same, so that a comment blocks no repair.
+            if labelled.labels() == in_file.labels() {
+                warning(&format!(
+                    "{path} has your edits or comments, so it is not replaced: set its spec.connect to {}",
+                    json!(settings)
+                ));
+                return Ok(None);
+            }
             let missing = labels.iter().filter(|(key, value)| in_file.labels().get(key) != Some(value));
             let missing: Vec<_> = missing.map(|(key, value)| format!("{key}={value}")).collect();
             return Err(format!(
@@ -145,6 +158,7 @@ fn manifest(target: &Target) -> Result<String, String> {
 
 #[cfg(test)]
 mod tests {
+    use super::super::settings::tests::args;
     use super::*;
 
     const CLEAN: &str = "apiVersion: solar.opendefense.cloud/v1alpha1\nkind: Target\nmetadata:\n  labels:\n    ring: canary\n  \
@@ -193,7 +207,7 @@ mod tests {
             ("a: [", "canary", Err("is not valid YAML")),
         ] {
             let (target, labels) =
-                (stored(&json!({ "ring": ring }), &json!({})), [("ring".into(), ring.into())]);
+                (stored(&json!({ "ring": ring }), &json!({})), args(&format!("--label=ring={ring}")));
             let file = TargetFile::parse("a.yaml".into(), text, &ObjectName::new("fleet", "a"));
             match (file.and_then(|it| it.new_text(&target, &labels)), expected) {
                 (Err(error), Err(part)) => assert!(error.contains(part), "{error}"),

@@ -13,7 +13,7 @@ use solar_terminal::say;
 
 use super::plan::Plan;
 use super::settings::Setting;
-use super::{Job, POLL_INTERVAL, delivered, note, target_file, warning};
+use super::{Job, POLL_INTERVAL, delivered, note, stated, target_file, warning};
 use crate::adapters::kubernetes::Problem;
 use crate::agent::flux;
 use crate::agent::token::{self, Token};
@@ -161,18 +161,29 @@ impl Job<'_> {
                 let params = PostParams { dry_run, ..PostParams::default() };
                 ("Created", self.api().create(&params, &plan.target).await)
             }
-            Some(stored) if stored.labels() == plan.target.labels() => return Ok(stored.clone()),
-            Some(_) => {
+            Some(stored) if (stored.labels(), &stored.spec) == (plan.target.labels(), &plan.target.spec) => {
+                return Ok(stored.clone());
+            }
+            Some(stored) => {
                 let labels: BTreeMap<_, _> = self.args.label.iter().cloned().collect();
-                let patch = Patch::Merge(json!({ "metadata": { "labels": labels } }));
+                let connect = stated::replacing(&json!(stored.spec.connect), json!(plan.target.spec.connect));
+                let patch =
+                    Patch::Merge(json!({ "metadata": { "labels": labels }, "spec": { "connect": connect } }));
+                let verb =
+                    if stored.spec == plan.target.spec { "Labelled" } else { "Recorded the settings in" };
                 let params = PatchParams { dry_run, ..PatchParams::default() };
-                ("Labelled", self.api().patch(&self.name.name, &params, &patch).await)
+                (verb, self.api().patch(&self.name.name, &params, &patch).await)
             }
         };
         let written =
             written.map_err(|it| format!("cannot write Target {}: {}", self.name, Problem::from(it)))?;
         if !dry_run {
             note(&format!("{verb} Target {}.", self.name));
+            if written.spec.connect.is_none() && plan.target.spec.connect.is_some() {
+                warning(
+                    "the CRD of Targets is outdated, so a rebuilt cluster would lose the settings: upgrade the controller",
+                );
+            }
         }
         Ok(written)
     }

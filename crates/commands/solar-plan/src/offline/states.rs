@@ -55,9 +55,7 @@ fn build(
         cancel,
     );
     if let (Ok(objects), Some(prefix)) = (&mut outcome.objects, request.push) {
-        for object in objects {
-            object.set_prefix(&format!("oci://{prefix}"));
-        }
+        solar_build::Prefix::set_all(prefix, objects);
     }
     outcome
 }

@@ -86,6 +86,8 @@ pub struct Done {
     pub writer: Option<String>,
     /// The key to which a login was encrypted.
     pub key: Option<String>,
+    /// When that login expires.
+    pub expires: Option<jiff::Timestamp>,
     /// The version that was written to the status.
     pub raised_to: Option<i64>,
     /// The versions whose tags were deleted.

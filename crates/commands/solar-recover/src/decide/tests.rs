@@ -35,6 +35,7 @@ fn decided(words: &str) -> String {
     let done = Done {
         writer: has("+writer").then(String::new),
         key: [("+login", "key"), ("+other-login", "other")].iter().find(|it| has(it.0)).map(|it| it.1.into()),
+        expires: None,
         raised_to: number("+raised"),
         deleted: list("+deleted").unwrap_or_default(),
     };

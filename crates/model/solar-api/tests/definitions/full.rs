@@ -79,7 +79,7 @@ fn with_settings(mut spec: Value) -> Value {
         "releaseName": "web", "storageNamespace": "apps", "timeout": "20m", "test": false, "crds": "Skip",
         "takeOwnership": true, "serverSideApply": false, "serviceAccountName": "installer", "namespaceLabels": { "team": "web" },
         "driftDetection": { "mode": "warn", "ignore": [{ "paths": ["/spec/replicas"], "target": target }] },
-        "patches": [{ "patch": "[]", "target": target }], "disableWait": true, "keep": ["Namespace"],
+        "patches": [{ "patch": "[]", "target": target }], "disableWait": true, "disableSchemaValidation": true, "keep": ["Namespace"],
         "healthCheckExprs": [{ "apiVersion": "a/v1", "kind": "A", "current": "true", "inProgress": "false", "failed": "false" }],
     });
     spec
@@ -523,7 +523,14 @@ fn rendering() -> Vec<Full> {
         Full {
             kind: "Target",
             plural: "targets",
-            spec: json!({ "renderRegistryRef": reference("registry"), "mirrorRef": reference("site"), "userdata": any(), "formerNames": ["old"], "reportInterval": "7d" }),
+            spec: json!({
+                "renderRegistryRef": reference("registry"), "mirrorRef": reference("site"), "userdata": any(), "formerNames": ["old"], "reportInterval": "7d",
+                "connect": {
+                    "server": "https://hub", "serverCA": "PEM", "proxy": "http://proxy", "duration": "2h", "permanent": false, "fluxNamespace": "flux",
+                    "interval": "5s", "serviceAccount": "installer", "agentImage": "agent:1", "readOnly": true, "agentTolerations": ["edge"],
+                    "agentNodeSelector": { "pool": "a" }, "agentMayRead": ["services"],
+                },
+            }),
             status: json!({
                 "cause": cause(),
                 "bootstrapVersion": 3,

@@ -1,5 +1,6 @@
 //! Hosts of registries, and the credentials for them.
 
+pub mod cloud;
 pub mod credential;
 pub mod failed_check;
 pub mod host;
