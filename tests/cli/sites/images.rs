@@ -147,13 +147,13 @@ fn each_doubt_names_the_release_and_fails_a_strict_export() {
         ),
         (
             container(
-                "{image: 'HOST/annotated:{{ if eq .Capabilities.KubeVersion.Minor \"34\" }}1{{ else }}2{{ end }}'}",
+                "{image: 'HOST/annotated:{{ if eq .Capabilities.KubeVersion.Minor \"37\" }}1{{ else }}2{{ end }}'}",
             ),
             json!({}),
             "--kube-version",
         ),
         (
-            "{{ if ne .Capabilities.KubeVersion.Minor \"34\" }}{{ fail \"too old\" }}{{ end }}".to_owned(),
+            "{{ if ne .Capabilities.KubeVersion.Minor \"37\" }}{{ fail \"too old\" }}{{ end }}".to_owned(),
             json!({}),
             "cannot be rendered for Kubernetes 1.31.0",
         ),

@@ -162,7 +162,7 @@ fn a_registry_that_limits_the_depth_gets_a_flat_fleet_with_flat_folders() {
     user.run("sed -i /layout:/d fleet/registry.yaml");
     assert!(user.attempt(&init).1.contains("move-a-registry"));
     user.run("sed -i 's/namespace: fleet/namespace: second/' fleet/registry.yaml");
-    user.changes_nothing(&format!("{init} -n second"), 1, advice);
+    user.changes_nothing(&format!("{init} -n second --signing-key ../secrets/signing.key"), 1, advice);
 }
 
 /// Answers as GitHub and the clouds document it. The first segment of the path is the host. Each token is only good for the next step.

@@ -26,7 +26,7 @@ fn only_members_are_pruned_and_a_revert_creates_them_again() {
 }
 
 #[test]
-fn other_paths_another_repository_and_empty_files_each_need_a_flag() {
+fn other_paths_and_empty_files_each_need_a_flag_but_a_renamed_repository_does_not() {
     let Some(team) = Team::new("source") else { return };
     team.release("db", "");
     team.release("web", "");
@@ -38,8 +38,7 @@ fn other_paths_another_repository_and_empty_files_each_need_a_flag() {
 
     team.repository.git(&["remote", "set-url", "origin", "https://git.test/other/fleet.git"]);
     team.remove("db");
-    team.merge().is_refused(&["git.test/team/fleet", "--allow-other-source"]);
-    team.apply("--allow-other-source").writes(&["db"]);
+    team.merge().writes(&["db"]);
 
     team.repository.write("fleet/web.yaml", "# Nothing is left.\n");
     team.merge().is_refused(&["--allow-empty"]);
