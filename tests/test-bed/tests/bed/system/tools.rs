@@ -25,7 +25,7 @@ fn folders_have_a_default_without_a_home() {
     });
     assert!(output.status.success(), "{}", said(&output));
     let folders = said(&output);
-    assert!(folders.lines().count() == 9 && folders.lines().all(|it| it.starts_with('/')), "{folders}");
+    assert!(folders.lines().count() == 10 && folders.lines().all(|it| it.starts_with('/')), "{folders}");
 }
 
 #[test]
