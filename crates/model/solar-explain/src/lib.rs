@@ -12,6 +12,7 @@ mod explain;
 mod finding;
 pub mod fleet;
 pub mod grid;
+pub mod lines;
 mod links;
 pub mod names;
 pub mod phase;

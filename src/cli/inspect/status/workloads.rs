@@ -15,7 +15,7 @@ use solar_explain::{DELIVERIES, Gap, Object, Snapshot, escape, names};
 use solar_fleet::Source;
 use solar_terminal::{self as terminal, Color, Output, Terminal, table};
 
-use super::releases::{Line, color};
+use super::releases::{Line, color, review};
 
 /// The most objects that are named in front of a message.
 const NAMED: usize = 3;
@@ -110,7 +110,7 @@ fn print(snapshot: &Snapshot, object: &Object, output: Output, terminal: Termina
     };
     let mut lines = vec![format!("{object}{wants}{counts}")];
     lines.extend(
-        release.map(|it| Line::of(&grid, it)).iter().flat_map(|it| [it.sentence(), it.review()]).flatten(),
+        release.map(|it| Line::of(&grid, it)).iter().flat_map(|it| [it.sentence(), review(it)]).flatten(),
     );
     lines.extend(snapshot.warnings().into_iter().map(|it| format!("Warning: {it}")));
     let heading = lines.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\n");
