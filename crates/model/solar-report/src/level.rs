@@ -67,14 +67,18 @@ fn failure(condition: Option<&Condition>) -> Option<&Condition> {
 /// Returns the state of the chart that `source` names. Without a source, it is that of the last attempt.
 pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> LevelState {
     let (name, ready) = (&release.common.name, release.common.ready.as_ref());
+    if release.common.is_deleting {
+        // `Ready` is also False after an uninstall that has succeeded, and may still describe an earlier action.
+        return match failure(ready).filter(|it| it.reason == "UninstallFailed") {
+            Some(failed) => LevelState::failed(release, failed),
+            None => {
+                LevelState::new(ChartState::Installing, format!("HelmRelease {name} is being uninstalled"))
+            }
+        };
+    }
     let of_source = || interference("OCIRepository", &source?.common);
     if let Some(finding) = interference("HelmRelease", &release.common).or_else(of_source) {
         return finding;
-    }
-    if release.common.is_deleting {
-        let uninstalls =
-            || LevelState::new(ChartState::Installing, format!("HelmRelease {name} is being uninstalled"));
-        return failure(ready).map_or_else(uninstalls, |failed| LevelState::failed(release, failed));
     }
     // The current content is not at fault, so this must not withdraw its revision.
     let awaits_repetition = |why: &str| {

@@ -221,6 +221,30 @@ fn a_workload_is_reported_until_it_is_uninstalled() {
 }
 
 #[test]
+fn a_helm_release_that_is_being_deleted_has_only_failed_if_its_uninstall_has() {
+    for (reason, is_suspended, expected) in [
+        ("UninstallSucceeded", false, Installing),
+        ("UpgradeFailed", false, Installing),
+        ("ArtifactFailed", false, Installing),
+        ("UpgradeFailed", true, Installing),
+        ("UninstallFailed", false, Failed),
+    ] {
+        let deleting = json!({
+            "metadata": { "deletionTimestamp": "2026-01-01T00:00:00Z" },
+            "spec": { "suspend": is_suspended },
+            "status": { "conditions": [condition("Ready", "False", reason, "why")] },
+        });
+        for changes in [
+            vec![(MIDDLE, deleting.clone())],
+            vec![(INNER, deleting.clone())],
+            vec![(MIDDLE, json!({ "kind": "gone" })), (INNER, deleting.clone())],
+        ] {
+            assert_eq!(after(&changes).releases[0].state, expected, "{changes:?}");
+        }
+    }
+}
+
+#[test]
 fn a_deleted_source_of_the_bootstrap_chart_is_a_failure() {
     let failed =
         json!({ "status": { "conditions": [condition("Ready", "False", "ArtifactFailed", "not found")] } });
