@@ -2,6 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use solar_api::Restarts;
+use solar_core::reporting::wording::counted;
 
 use super::{HealthFinding, Judge, Kind, SHORT_LAPSE, worst};
 use crate::container::{Activity, CRASH_LOOP, Container};
@@ -30,21 +31,31 @@ impl Judge<'_> {
     pub(super) fn pod(&mut self, name: &str, pod: &Pod) -> Option<HealthFinding> {
         let case = self.case;
         let is_first = !self.was_available;
+        let serving = self.outdated.iter().filter(|(_, it)| it.is_ready && it.place == Place::OnNode).count();
+        // The number of available Pods includes the old ones, so it would look as if nothing were wrong.
+        let finding = |kind, since, cause: String| match serving {
+            0 => case.finding(kind, since, &cause),
+            _ => {
+                let (id, old) = (&case.id, counted(serving, "old Pod"));
+                let message = format!("{id} still serves with {old}. In the new revision, {cause}");
+                HealthFinding { kind, since, message }
+            }
+        };
         match pod.place {
             Place::Unschedulable if is_first => {
                 // An autoscaler may be adding a node.
                 let since = pod.since.max(case.start()).unwrap_or(case.now);
                 let kind =
                     if self.has_come(after(since, case.timeout)) { Kind::Failing } else { Kind::Struggling };
-                Some(case.finding(kind, Some(since), &format!("Pod {name} cannot be scheduled")))
+                Some(finding(kind, Some(since), format!("Pod {name} cannot be scheduled")))
             }
             Place::OnNode => {
                 let of_container = |container: &Container| {
                     let (kind, since, predicate) = self.container(pod, container)?;
-                    Some(case.finding(
+                    Some(finding(
                         kind,
                         since,
-                        &format!("container {} of Pod {name} {predicate}", container.name),
+                        format!("container {} of Pod {name} {predicate}", container.name),
                     ))
                 };
                 worst(pod.containers.iter().filter_map(of_container))

@@ -54,7 +54,8 @@ impl Agent {
 
 /// Returns the reason and the cause; empty if it is healthy.
 pub fn summary(health: &Health) -> String {
-    let cause = health.message.as_deref().and_then(|it| it.split_once("available: ")).map(|it| it.1);
+    let message = health.message.as_deref().unwrap_or_default();
+    let cause = message.split_once("available: ").or(message.split_once("new revision, ")).map(|it| it.1);
     health.reason.as_deref().into_iter().chain(cause).collect::<Vec<_>>().join(": ")
 }
 
@@ -192,6 +193,20 @@ fn only_a_fault_of_the_current_pods_is_a_failure_for_every_kind() {
             let found = summary(&finding(kind, letters, json!({}), release).health(at(second)));
             assert_eq!(found, expected, "{kind} {letters} {is_awaited} {second}");
         }
+    }
+}
+
+#[test]
+fn the_message_says_that_old_pods_serve_while_a_new_one_fails() {
+    for (letters, start) in [
+        (
+            "RRRi",
+            "Deployment web/app still serves with 3 old Pods. In the new revision, container main of Pod app-3",
+        ),
+        ("rrs", "Deployment web/app has 2 of 3 Pods available: container main of Pod app-2"),
+    ] {
+        let message = finding("Deployment", letters, json!({}), json!({})).health(at(100)).message.unwrap();
+        assert!(message.starts_with(start), "{message}");
     }
 }
 
