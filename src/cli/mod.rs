@@ -83,7 +83,7 @@ pub enum Command {
     Dev(Box<dev::DevArgs>),
     /// Ask a running controller which objects are stuck, what they wait for, and what to do
     Debug(DebugArgs),
-    /// Show how many Targets are ready, and what needs attention, the worst first
+    /// Show the state of each Release, and what needs attention, the worst first
     Status(StatusArgs),
     /// List the recent changes and failures of the fleet, the newest first
     Activity(ActivityArgs),

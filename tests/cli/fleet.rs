@@ -276,9 +276,12 @@ fn status_with_check_fails_while_something_needs_attention() {
     let fleet = Fleet::new(&[]);
     let ran = fleet.run(&["status", "--check"]);
     assert_eq!(ran.status.code(), Some(1));
-    assert!(text(&ran.stdout).starts_with("1 Target: 1 failed") && ran.stderr.is_empty(), "{ran:?}");
+    assert!(
+        text(&ran.stdout).starts_with("Checked: 1 Target\nFound: 1 stuck change\n") && ran.stderr.is_empty(),
+        "{ran:?}"
+    );
     fleet.install_target("edge-1", "Ready");
-    assert!(fleet.prints(&["status", "--check"]).starts_with("1 Target: 1 ready"));
+    assert_eq!(fleet.prints(&["status", "--check"]), "Checked: 1 Target\n");
 }
 
 #[test]
@@ -311,7 +314,7 @@ fn status_reads_a_large_fleet_in_pages() {
     (0..1_100).for_each(|number| fleet.install_target(&format!("t{number}"), "Ready"));
     fleet.server.reset_requests();
     let printed = fleet.prints(&["status"]);
-    assert!(printed.starts_with("1,101 Targets: 1 failed, 1,100 ready\n"), "{printed}");
+    assert!(printed.starts_with("Checked: 1,101 Targets\nFound: 1 stuck change\n"), "{printed}");
     assert!(printed.contains("solar-controller trace target/fleet/edge-1"), "{printed}");
     assert_eq!(fleet.server.count_requests(Verb::List, "targets"), 3);
     assert_eq!(fleet.server.count_requests(Verb::List, "leases"), 1);
@@ -362,7 +365,7 @@ fn status_lists_the_changes_that_wait_for_a_person_and_what_it_cannot_check() {
 fn watching_shows_each_change() {
     let fleet = Fleet::new(&[]);
     for (arguments, before, after) in [
-        (&["status", "--watch"][..], "1 Target: 1 failed", "1 Target: 1 ready"),
+        (&["status", "--watch", "-o", "json"][..], r#""failed": 1"#, r#""failed": 0"#),
         (
             &["trace", "target/fleet/edge-1", "--watch"],
             "Target fleet/edge-1  ReleaseFailed",

@@ -101,7 +101,7 @@ fn dev_ends_with_the_page_an_export_and_three_commands_and_exits_cleanly_on_ctrl
     let [.., page, _heading, export, status, examples, design, _end] = lines[..] else { panic!("{lines:?}") };
     assert!(ui::address(page).is_some(), "{lines:?}");
     for (command, part) in [
-        (status, "\n\n4 Targets: 4 ready\n"),
+        (status, "\n\nChecked: 4 Targets\n"),
         (examples, "# Try the controller without a cluster\n"),
         (design, "# The design"),
     ] {

@@ -109,10 +109,10 @@ fn of_each_pair_of_severities_both_are_shown_and_the_worse_one_first() {
 }
 
 #[test]
-fn a_target_that_only_holds_a_release_has_not_failed_except_in_json() {
+fn a_held_release_is_a_stuck_change_and_json_counts_its_target_as_failed() {
     let fleet = fleet_with(&[Severity::Stuck]);
     let printed = fleet.prints(&["status"]);
-    assert!(printed.contains("\n\n1 Target: 1 with a held Release\nFound: 1 stuck change\n"), "{printed}");
+    assert!(printed.contains("\n\nChecked: 1 Target\nFound: 1 stuck change\n"), "{printed}");
     let printed: Value = serde_json::from_str(&fleet.prints(&["status", "-o", "json"])).unwrap();
     assert_eq!(
         (&printed["failed"], &printed["findings"][0]["targets"]),

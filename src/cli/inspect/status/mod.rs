@@ -1,4 +1,4 @@
-//! `solar-controller status`: what needs attention, the worst first, and how many Targets are ready.
+//! `solar-controller status`: the state of each Release, and what needs attention, the worst first.
 
 mod commits;
 mod findings;
@@ -66,8 +66,8 @@ pub struct StatusArgs {
     /// Only the objects of this namespace; all by default
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
-    /// List all Releases, findings and namespaces. By default, at most ten findings of each severity are shown, and a long list of
-    /// current Releases or healthy namespaces becomes one line
+    /// List all Releases and findings. By default, at most ten findings of each severity are shown, and a long list of
+    /// current Releases becomes one line
     #[arg(long)]
     pub all: bool,
     /// Keep the output up to date, until Ctrl-C
@@ -127,17 +127,14 @@ async fn read(
     // The tasks and artifacts are many, so they are only read for the Targets that are explained.
     let kinds = [&KINDS[..], &OBSTACLES, &[REVISIONS]].concat();
     let lines = || (releases::all(&source.snapshot(), clock.wall()), commits::all(&source.snapshot()));
-    let show = |summary: &Summary, (releases, commits): &(Vec<Line>, Vec<Committed>), terminal| match args
-        .output
-    {
-        Output::Text => {
-            print::text(&as_shown(summary, &source.snapshot()), releases, terminal, clock.wall(), args.all)
-        }
-        // All values are text and numbers.
-        Output::Json => escape::lines(
-            &serde_json::to_string_pretty(&Json { summary, commits, releases }).unwrap_or_default(),
-        ),
-    };
+    let show =
+        |summary: &Summary, (releases, commits): &(Vec<Line>, Vec<Committed>), terminal| match args.output {
+            Output::Text => print::text(summary, releases, terminal, clock.wall(), args.all),
+            // All values are text and numbers.
+            Output::Json => escape::lines(
+                &serde_json::to_string_pretty(&Json { summary, commits, releases }).unwrap_or_default(),
+            ),
+        };
     let has_targets = || {
         let snapshot = source.snapshot();
         match (snapshot.listing("Target"), snapshot.listing("Release")) {
@@ -270,17 +267,6 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     (summary.unverified, summary.behind) =
         (trust::warnings(&snapshot.cache), solar_explain::releases::behind(&snapshot.cache));
     Summary { unchecked: OBSTACLES.into_iter().chain(KINDS).filter_map(gap).collect(), ..summary }
-}
-
-/// Returns `summary` with the states that people are shown. In JSON, they follow from the condition `Ready`.
-fn as_shown(summary: &Summary, snapshot: &Snapshot) -> Summary {
-    if snapshot.shown.is_empty() {
-        return summary.clone();
-    }
-    let states = snapshot.shown_targets().map(|(name, state)| (name.clone(), state.into_owned()));
-    let Summary { targets, ready, failed, silent, updating, namespaces, .. } =
-        fleet::summary(&states.collect());
-    Summary { targets, ready, failed, silent, updating, namespaces, ..summary.clone() }
 }
 
 fn refused(gap: &Gap, kind: &str, namespace: Option<&str>, url: &str) -> String {

@@ -45,7 +45,7 @@ fn fleet(targets: &[(&str, &str, &str, i64)]) -> Fleet {
 }
 
 #[test]
-fn failures_come_first_and_then_the_oldest_problem() {
+fn the_command_traces_the_oldest_failure() {
     let fleet = fleet(&[
         ("calm", "a", "Ready", 1),
         ("idle", "a", "Suspended", 1),
@@ -57,30 +57,13 @@ fn failures_come_first_and_then_the_oldest_problem() {
     ]);
     let text = print::text(&summary(&fleet), &[], Terminal::default(), at(1_000), false);
     let expected = "\
-7 Targets: 3 failed, 1 updating, 1 suspended or without Releases, 2 ready
-[####################----------] 66 % of the Targets are ready
-
-NAMESPACE  READY  REASON         TARGETS  SINCE  OLDEST  MESSAGE
-old        1/3    ReleaseFailed  2        5m     b       why ReleaseFailed
-new        0/2    ReleaseFailed  1        100s   a       why ReleaseFailed
-                  Pending        1        10s    b       why Pending
-idle       0/1    Suspended      1        16m    a       why Suspended
-calm       1/1
+Checked: 7 Targets
+Suspended: 1 Target, such as idle/a
 
 Find the cause:
   solar-controller trace target/old/b
 ";
     assert_eq!(text, expected);
-}
-
-#[test]
-fn many_ready_namespaces_are_one_line() {
-    let names: Vec<String> = (10..30).map(|number| format!("ns-{number}")).collect();
-    let targets: Vec<_> = names.iter().map(|name| (&**name, "a", "Ready", 1)).collect();
-    let summary = summary(&fleet(&targets));
-    let text = |shows_all| print::text(&summary, &[], Terminal::default(), at(1_000), shows_all);
-    assert_eq!(text(false), "20 Targets: 20 ready\n\nAll Targets of 20 namespaces are ready.\n");
-    assert!(text(true).contains("ns-29      1/1\n"), "{}", text(true));
 }
 
 #[test]
@@ -98,9 +81,6 @@ fn an_expired_lease_is_a_warning() {
     let ready = Summary { warning, ..summary(&fleet(&[("fleet", "a", "Ready", 1)])) };
     let expected = "
 Warning: no controller is working
-
-NAMESPACE  READY
-fleet      1/1
 
 Check whether the controller is running:
   kubectl get pods -A -l app.kubernetes.io/name=solar-controller
