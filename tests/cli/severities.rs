@@ -18,8 +18,8 @@ impl Scene {
     fn until_installed(&self, namespace: &str) {
         until(
             namespace,
-            || self.status(&["-n", namespace]),
-            |it| it.contains("Of the ready ones: 1 installed"),
+            || self.status(&["-n", namespace, "-o json"]),
+            |it| it.contains(r#""installed": 1"#),
         );
         self.succeeds(
             "kubectl",
@@ -53,9 +53,11 @@ fn release_with(severity: Severity, namespace: &str, is_broken: bool) -> Value {
             spec["values"] = json!({ "changed": is_broken });
         }
         Severity::Warning => spec = json!({}),
+        // Without a limit, a selector would ask for a confirmation.
+        Severity::Loss if !is_broken => spec["maxUninstalls"] = "100%".into(),
         _ if !is_broken => {}
         Severity::Outage => spec["values"] = json!({ "simulatedFailure": "out of memory" }),
-        Severity::Loss => spec = json!({}),
+        Severity::Loss => spec = json!({ "maxUninstalls": "100%" }),
         Severity::Stuck => spec["componentVersionRef"] = json!({ "name": "wbe-1" }),
     }
     release(namespace, severity.as_str(), spec)
@@ -136,7 +138,7 @@ fn a_target_with_a_misspelt_label_has_a_warning_until_its_remedy_is_pasted() {
     until(
         "both run the Release",
         || scene.status(&["-n", "typo"]),
-        |it| it.contains("2 installed") && !it.contains("Warning"),
+        |it| it.contains("2 current") && !it.contains("Warning"),
     );
 }
 
@@ -152,7 +154,7 @@ fn one_cause_has_one_finding() {
     let both = ["db", "web"].map(|name| release("label", name, json!({ "targetSelector": live() })));
     let other = target("label", "other", json!({ "env": "live" }));
     scene.apply(&[namespace("label"), both.into(), vec![other]].concat());
-    until("both Targets run", || scene.status(&["-n", "label"]), |it| it.contains("2 installed"));
+    until("both Targets run", || scene.status(&["-n", "label"]), |it| it.matches("2 current").count() == 2);
     scene.succeeds("kubectl", "label target edge -n label --overwrite env=life");
     scene.until_found("label", &["The removal also takes 1 other Release: label/web"]);
 

@@ -455,7 +455,7 @@ fn causes(world: &World, target: &Value) -> Vec<Cause> {
         .filter(|binding| name_of(binding).0 == namespace && text(binding, "/spec/targetRef/name") == name)
         .collect();
     if bindings.is_empty() {
-        return only(&["NoReleaseBindings"], vec!["No ReleaseBinding names this Target".to_owned()]);
+        return only(&["NoReleaseBindings"], vec!["No Release applies to this Target".to_owned()]);
     }
     let mut missing: Vec<_> =
         bindings.iter().filter_map(|binding| missing_of_release(world, binding)).collect();

@@ -52,6 +52,7 @@ mod two_writers;
 mod unreadable;
 mod upgrade;
 mod wait;
+mod wording;
 mod workloads;
 
 use kube_embedded::{Fault, FaultRule, Verb};

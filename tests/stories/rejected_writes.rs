@@ -230,7 +230,7 @@ fn a_target_that_waits_for_a_cleanup_writes_its_status_once() {
         install_target(&sim, "two", "charts");
         let waits = |sim: &Simulation| {
             let said = condition(sim, "two", "ReleasesRendered");
-            said.starts_with("False Pending: Waits for RenderArtifact") && said.contains("no answer within")
+            said.starts_with("False Pending: Waits for an earlier chart") && said.contains("no answer within")
         };
         sim.until("the Target reports what it waits for", waits).await;
         pass(Duration::from_secs(10)).await;

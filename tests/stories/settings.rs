@@ -122,7 +122,7 @@ fn with_reports_a_dependency_goes_when_its_dependents_are_gone() {
         pass(LONG).await;
         assert_eq!(chart(&sim), "db:Dependents web:Dependents", "an old report proves nothing");
         assert!(said(&sim, "Removing").starts_with(
-            "AwaitingDependents: The unbound release db is removed after shop; web is removed after db."
+            "AwaitingDependents: The workload db is removed after shop; web is removed after db."
         ));
 
         kill_and_start(&mut sim, "controller", "second", options());

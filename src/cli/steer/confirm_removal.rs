@@ -149,7 +149,7 @@ pub async fn execute(
     }
     if count == 0 {
         return Err("nothing is confirmed, because no removal waits for that after its delay. It may need no confirmation, or \
-                    the Release is bound again: `status` shows which"
+                    the Release is back on its Targets: `status` shows which"
             .to_owned());
     }
     let targets = counted(count, "Target");

@@ -145,7 +145,7 @@ fn a_target_without_a_binding_stays_in_its_stage_during_the_delay_even_after_a_r
         kill_and_start(&mut sim, "controller", "controller-2", options);
         command(&sim, &["approve"]).await.unwrap();
         expect(&sim, "Progressing", &[2, 1, 1]);
-        assert!(message(&sim).contains("fleet/r-1 has lost its ReleaseBinding"), "{}", message(&sim));
+        assert!(message(&sim).contains("no longer applies to fleet/r-1"), "{}", message(&sim));
         bind(&sim, "r-1", "web");
         pass(MOMENT).await;
         expect(&sim, "Complete", &[2, 2, 2]);
@@ -167,7 +167,7 @@ fn a_canary_without_a_binding_holds_its_stage_whichever_kind_is_listed_last() {
             kill_and_start(&mut sim, "controller", "controller-2", options);
             pass(Duration::from_mins(2)).await;
             let message = message(&sim);
-            assert!(message.contains("fleet/c-1 has lost its ReleaseBinding"), "{kind}: {message}");
+            assert!(message.contains("no longer applies to fleet/c-1"), "{kind}: {message}");
             expect(&sim, "Progressing", &[1, 1, 1]);
         });
     }

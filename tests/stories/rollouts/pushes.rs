@@ -36,9 +36,9 @@ fn wait_only_succeeds_for_the_pushed_version_once_the_clusters_run_it() {
     on_paused_time(|| async {
         let sim = following(json!({})).await;
         user(&sim).chart("1.1.0", "").await;
-        wait(&sim, None, 1, 0, "version 1.0.0 of the chart. After a push, give --chart-version").await;
+        wait(&sim, None, 1, 0, "version 1.0.0 of the chart. To wait for a newer one").await;
         wait(&sim, Some("1.1.0"), 1, 3, "has version 1.0.0, not 1.1.0").await;
-        wait(&sim, Some("1.1.0"), 20, 0, "2 installed)\n  This is about version 1.1.0").await;
+        wait(&sim, Some("1.1.0"), 20, 0, "2 installed)\n  This result is for version 1.1.0").await;
         wait(&sim, Some("1.0.0"), 1, 1, "already has version 1.1.0").await;
         wait(&sim, Some("2.0.0"), 1, 1, "excludes version 2.0.0").await;
 
@@ -68,7 +68,7 @@ fn a_check_is_not_spared_by_the_version_before() {
             let found = check(&sim, flags).await;
             assert!(found.0 == code && found.1.contains(part), "{flags}: {found:?}");
         };
-        expect("", 0, "nothing was tested. This is about version 1.0.0").await;
+        expect("", 0, "nothing was tested. This result is for version 1.0.0").await;
         expect("--chart-version 1.1.0", 3, "has version 1.0.0, not 1.1.0").await;
         expect("--chart-version 2.0.0", 1, "excludes version 2.0.0").await;
         publish(&sim, "1.2.0").await;

@@ -79,8 +79,12 @@ impl ChartVersion {
 /// Returns a sentence that names the version which a result is about. Unless that `was_asked` for, a range may have a later one.
 pub fn judged(chart: &ChartStatus, was_asked: bool) -> String {
     let is_exact = chart.range == chart.version;
-    let hint = if was_asked || is_exact { "" } else { ". After a push, give --chart-version" };
-    format!("This is about version {} of the chart{hint}", chart.version)
+    let hint = if was_asked || is_exact {
+        ""
+    } else {
+        ". To wait for a newer one that you have just pushed, add --chart-version"
+    };
+    format!("This result is for version {} of the chart{hint}", chart.version)
 }
 
 #[cfg(test)]

@@ -44,6 +44,22 @@ impl Explanation {
         self.cause.shared().map_or_else(|| self.object().to_string(), |(what, _)| what)
     }
 
+    /// Returns it with the objects that the user wrote in the place of those that the controller has created for them.
+    pub(crate) fn as_written(&self, cache: &Cache) -> Self {
+        let mut written = self.clone();
+        // These two can only be ended on the object itself.
+        if !matches!(self.cause, Cause::Finalizer(_) | Cause::StatusNotWritten(_)) {
+            let is_created = |it: &Step| ["RenderTask", "RenderArtifact"].contains(&it.object.kind);
+            written.path.truncate(self.path.iter().position(is_created).unwrap_or(usize::MAX).max(1));
+            for Step { object, .. } in written.path.iter_mut().filter(|it| it.object.kind == "ReleaseBinding")
+            {
+                *object =
+                    cache.release_bindings.get(&object.name).map_or(object.clone(), |it| it.as_written());
+            }
+        }
+        written
+    }
+
     /// Returns the cause in a line, which is the same for all objects with this cause. It may contain foreign text.
     pub fn title(&self) -> String {
         let last = &self.path[self.path.len() - 1];

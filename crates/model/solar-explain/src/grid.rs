@@ -168,7 +168,7 @@ impl<'s> Grid<'s> {
         let chart = report.and_then(|it| it.releases.iter().find(|chart| Some(&*chart.name) == name));
         let (phase, cause) = match reason {
             HoldReason::RemovalDelay => (Phase::Failed, "About to be removed"),
-            _ if reason.awaits_confirmation() => (Phase::Idle, "Runs until its removal is confirmed"),
+            _ if reason.needs_confirmation() => (Phase::Idle, "Runs until its removal is confirmed"),
             _ => (Phase::Idle, "Runs unbound"),
         };
         let item = target.status.get().held.into_iter().find(|it| it.release == release.to_string());

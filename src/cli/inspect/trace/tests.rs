@@ -152,7 +152,7 @@ fn the_tree_shows_the_failed_task_and_what_helps() {
     └─ 2 more Releases are ready
 
 Cause: RenderTask fleet/b-v0.0.10-0000000a: no chart
-Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.
+Correct the cause. Unless its input is wrong, the chart is tried again, or at once with the command.
   kubectl annotate rendertask b-v0.0.10-0000000a -n fleet --overwrite solar.opendefense.cloud/render-request="$(date)"
 Documentation:
   solar-controller docs rendertask#failed-attempts

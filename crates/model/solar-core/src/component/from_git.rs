@@ -34,7 +34,7 @@ pub fn predecessors(cache: &Cache, component: &ObjectName, limit: i64) -> BTreeM
 /// Returns why a revision without resources must not follow the revision `earlier`, which may have some.
 pub fn emptied(earlier: i64) -> String {
     format!(
-        "it has no resources, so it would delete those of revision {earlier}: {REMEDY}. To uninstall the workload, unbind its Release"
+        "it has no resources, so it would delete those of revision {earlier}: {REMEDY}. To uninstall the workload, take its Release off the Target"
     )
 }
 

@@ -31,6 +31,8 @@ pub enum HoldReason {
     Waiting,
     /// It is unbound, and the removal delay is not over.
     RemovalDelay,
+    /// The removal delay is not over, and the workload will then stay until a person confirms its removal.
+    ConfirmationDelay,
     /// It is filtered, and has never run there.
     NotAccepted,
     /// Its removal goes ahead, or it gives way.
@@ -46,7 +48,7 @@ impl fmt::Debug for HoldReason {
 
 impl HoldReason {
     /// All reasons, the most urgent first.
-    pub const ALL: [Self; 13] = [
+    pub const ALL: [Self; 14] = [
         Self::Faulty,
         Self::Stopped,
         Self::Restored,
@@ -58,6 +60,7 @@ impl HoldReason {
         Self::AwaitingCheck,
         Self::Waiting,
         Self::RemovalDelay,
+        Self::ConfirmationDelay,
         Self::NotAccepted,
         Self::Leaving,
     ];
@@ -80,6 +83,7 @@ impl HoldReason {
             Self::AwaitingCheck => deliverable::AWAITING_CHECK,
             Self::Waiting => "Waiting",
             Self::RemovalDelay => "RemovalDelay",
+            Self::ConfirmationDelay => "ConfirmationDelay",
             Self::NotAccepted => "NotAccepted",
             Self::Leaving => "Leaving",
         }
@@ -90,7 +94,7 @@ impl HoldReason {
         Self::ALL.into_iter().find(|reason| reason.as_str() == held.reason).unwrap_or(Self::Stopped)
     }
 
-    /// Like [`Self::of`], but a workload that gives way counts as `RemovalDelay` during that delay. People can still stop both.
+    /// Like [`Self::of`], but each workload counts as `RemovalDelay` during that delay, whatever follows it.
     pub fn as_shown(held: &api::HeldRelease) -> Self {
         if held.until.is_some() { Self::RemovalDelay } else { Self::of(held) }
     }
@@ -105,7 +109,7 @@ impl HoldReason {
             }
             Self::AwaitingCheck => DeliverableReason::AwaitingCheck,
             Self::CheckFailed => DeliverableReason::CheckFailed,
-            Self::Waiting | Self::RemovalDelay => DeliverableReason::Waiting,
+            Self::Waiting | Self::RemovalDelay | Self::ConfirmationDelay => DeliverableReason::Waiting,
             Self::NotAccepted => DeliverableReason::NotAccepted,
             Self::Leaving => return None,
         })
@@ -119,5 +123,10 @@ impl HoldReason {
     /// Returns whether `confirm-removal` ends the wait.
     pub fn awaits_confirmation(self) -> bool {
         self.need() == Some(Need::Confirmation)
+    }
+
+    /// Returns whether the workload only leaves with a confirmation, now or after the removal delay.
+    pub fn needs_confirmation(self) -> bool {
+        self == Self::ConfirmationDelay || self.awaits_confirmation()
     }
 }

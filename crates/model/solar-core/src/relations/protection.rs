@@ -11,6 +11,7 @@ use solar_api::names;
 
 use crate::naming::object::{Meta, ObjectName};
 use crate::reference_grant::CachedGrant;
+use crate::release::shorthand;
 use crate::reporting::condition::{self, Wanted};
 use crate::reporting::wording::and_more;
 use crate::store::actor::ActorKind;
@@ -169,6 +170,13 @@ impl Protected {
                 users.add("Profile", &cache.profiles, &key, counts);
                 if users.count == 0 && self.awaits_targets(cache, name) {
                     users.add_unaware_targets(cache, name);
+                } else if is_terminating && (1..=generated(cache, name)).contains(&users.count) {
+                    let named = vec!["the Targets of spec.targetSelector".to_owned()];
+                    users = Users {
+                        count: 1,
+                        named,
+                        advice: Some("if this lasts, run `solar-controller trace`"),
+                    };
                 }
             }
             Self::ComponentVersion => {
@@ -195,6 +203,12 @@ impl Protected {
         let cached = self.table(cache).get(name).filter(|_| self != Self::Component);
         cached.map(CachedObject::conditions)
     }
+}
+
+/// Returns the number of objects that the controller has created for `spec.targetSelector` of `release`.
+fn generated(cache: &Cache, release: &ObjectName) -> usize {
+    cache.release_bindings.count(&IndexKey::Profile(shorthand::profile_name(release)))
+        + usize::from(shorthand::stored_profile(cache, release).is_some())
 }
 
 /// Returns whether `version` keeps the Component of a deleted Release, whose name a new Release has taken. That one needs a
@@ -242,30 +256,29 @@ impl Users {
         }));
     }
 
-    /// Adds the tasks of the Targets whose charts may not say yet what the Release `name` keeps. They must still find it.
+    /// Adds the Targets whose charts may not say yet what the Release `name` keeps. They must still find it.
     fn add_unaware_targets(&mut self, cache: &Cache, name: &ObjectName) {
         let Some(release) = cache.releases.get(name) else { return };
         let artifacts = cache.render_artifacts.by(&IndexKey::Release(name.clone()));
-        let keys = artifacts.map(|it| IndexKey::Artifact(it.meta.name.clone()));
-        if release.content.settings().keeps_workload() {
-            // A Target replaces its task once its chart has the policy.
-            keys.for_each(|key| self.add("RenderTask", &cache.render_tasks, &key, |_, _| true));
-            self.advice =
-                Some("its Target must see deletionPolicy Keep, so resume that Target, or fix its problem");
-            return;
-        }
-        for key in keys {
-            for task in cache.render_tasks.by(&key) {
-                let of_target = cache.render_tasks.by(&IndexKey::Owner(task.owner.clone()));
-                if of_target.flat_map(|it| &it.installs).any(|entry| release.is_overlooked_by(entry)) {
-                    self.count += 1;
-                    if self.named.len() < MAX_NAMED {
-                        self.named.push(format!("Target {}", task.owner));
-                    }
+        // With `deletionPolicy: Keep`, a Target replaces its task once its chart has the policy.
+        let keeps_workload = release.content.settings().keeps_workload();
+        for task in artifacts.flat_map(|it| cache.render_tasks.by(&IndexKey::Artifact(it.meta.name.clone())))
+        {
+            let of_target = cache.render_tasks.by(&IndexKey::Owner(task.owner.clone()));
+            if keeps_workload
+                || of_target.flat_map(|it| &it.installs).any(|entry| release.is_overlooked_by(entry))
+            {
+                self.count += 1;
+                if self.named.len() < MAX_NAMED {
+                    self.named.push(format!("Target {}", task.owner));
                 }
             }
         }
-        self.advice = Some("the Target must see helm.keep, so resume it, or fix its problem");
+        self.advice = Some(if keeps_workload {
+            "the Target must see deletionPolicy Keep, so resume that Target, or fix its problem"
+        } else {
+            "the Target must see helm.keep, so resume it, or fix its problem"
+        });
     }
 }
 

@@ -272,7 +272,10 @@ impl Progress<'_> {
         let is_unstarted = state.stable.is_empty() && state.stage.is_none();
         if let Some(profile) = is_unstarted.then(|| profile::unfinished(cache, &release.meta.name)).flatten()
         {
-            return Err(Halt::Waits(format!("Waits for Profile {profile} to bind its Targets")).into());
+            let is_own = *profile == super::shorthand::profile_name(&release.meta.name);
+            let selector =
+                if is_own { "spec.targetSelector".to_owned() } else { format!("Profile {profile}") };
+            return Err(Halt::Waits(format!("Waits for {selector} to find its Targets")).into());
         }
         Ok(self.pass_gates(stages, state, memory))
     }

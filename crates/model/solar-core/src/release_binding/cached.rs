@@ -6,7 +6,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 use solar_api::conditions::{accepted, target_resolved};
 
+use crate::delivery::cause::Object;
 use crate::naming::object::{ControllerRef, Meta, ObjectName, creation_time};
+use crate::release::shorthand;
 use crate::reporting::condition::{self, Status};
 use crate::store::actor::ActorKind;
 use crate::store::interner::Interner;
@@ -86,6 +88,14 @@ impl CachedReleaseBinding {
     pub fn profile(&self) -> Option<(ObjectName, &str)> {
         let owner = self.controller.as_ref().filter(|owner| *owner.kind == *"Profile")?;
         Some((self.meta.name.sibling(&*owner.name), &owner.uid))
+    }
+
+    /// Returns the Release if the binding comes from its `spec.targetSelector`, and otherwise the binding itself.
+    pub fn as_written(&self) -> Object {
+        if self.profile().is_some_and(|(name, _)| name == shorthand::profile_name(&self.release)) {
+            return Object::new("Release", &self.release);
+        }
+        Object::new("ReleaseBinding", &self.meta.name)
     }
 
     /// Returns whether an edit may have given it a wrong Target.

@@ -68,7 +68,7 @@ impl<'a> Run<'a> {
                 let awaited = self.awaited(&pending.iter().copied().collect::<Vec<_>>());
                 let mut what = format!("{}waits in stage {} for {awaited}", self.about_trial(at), stage.name);
                 if let Some(name) = pending.iter().find(|name| self.find(name) == Some(&Position::Unbound)) {
-                    let _ = write!(what, ". {name} has lost its ReleaseBinding, and still has the Release");
+                    let _ = write!(what, ". The Release no longer applies to {name}, but is still there");
                 }
                 return self.waits(RolloutReason::Progressing, &what);
             }

@@ -42,7 +42,7 @@ impl<'a> Run<'a> {
     pub(super) fn about_trial(&self, at: usize) -> String {
         match listed(self.first(at).into_iter().map(|it| it.0)) {
             names if names.is_empty() => names,
-            names => format!("has an untried change, which goes to {names} first. It "),
+            names => format!("has a change that earlier stages do not get, so it goes to {names} first. It "),
         }
     }
 
@@ -199,6 +199,6 @@ impl<'a> Run<'a> {
         let lost = tally.silent.iter().find(|(name, _)| self.as_first(at, name).is_some_and(|it| !it.silent));
         let Some(&(name, why)) = lost else { return Ok(()) };
         self.note_stall(at, Stall::SILENT, [name]);
-        self.stall(at, &format!("{name} got an untried change first, and {why} now: {REMEDY}"))
+        self.stall(at, &format!("{name} got a change before all other Targets, and {why} now: {REMEDY}"))
     }
 }

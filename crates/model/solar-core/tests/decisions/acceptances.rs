@@ -12,6 +12,7 @@ fn verdict(binding: &str, hash: u64) -> Acceptance {
     Acceptance {
         binding: ObjectName::new("edge", binding),
         accepted,
+        refused: None,
         hash,
         is_current: false,
         is_first: true,

@@ -58,7 +58,7 @@ fn names(bound: &[Bound]) -> (Vec<String>, Vec<String>) {
     let again: Vec<String> = backwards.accepted.iter().map(|c| c.binding.to_string()).collect();
     assert_eq!(accepted, again, "the order of candidates does not matter");
     assert_eq!(forwards.filtered, backwards.filtered);
-    (accepted, forwards.filtered.iter().map(ToString::to_string).collect())
+    (accepted, forwards.filtered.iter().map(|it| format!("{}: {}", it.binding, it.reason)).collect())
 }
 
 #[test]
@@ -72,10 +72,7 @@ fn without_conflicts_all_releases_are_accepted_by_priority_and_name() {
 fn the_highest_priority_wins_the_unique_name() {
     let (accepted, filtered) = names(&[bound("a/low", "web", 1), bound("b/high", "web", 2)]);
     assert_eq!(accepted, ["b/high"]);
-    assert_eq!(
-        filtered,
-        ["ReleaseBinding a/low: Release b/high of ReleaseBinding b/high already has the unique name web"]
-    );
+    assert_eq!(filtered, ["a/low: Release b/high already has the unique name web"]);
 }
 
 #[test]
@@ -113,11 +110,11 @@ fn anti_affinity_works_both_ways() {
     let (accepted, filtered) =
         names(&[bound("a/db", "db", 2).labelled("db"), bound("a/web", "web", 1).against("db")]);
     assert_eq!(accepted, ["a/db"]);
-    assert_eq!(filtered, ["ReleaseBinding a/web: spec.antiAffinity of Release a/web excludes Release a/db"]);
+    assert_eq!(filtered, ["a/web: spec.antiAffinity of Release a/web excludes Release a/db"]);
     let (accepted, filtered) =
         names(&[bound("a/db", "db", 1).labelled("db"), bound("a/web", "web", 2).against("db")]);
     assert_eq!(accepted, ["a/web"]);
-    assert_eq!(filtered, ["ReleaseBinding a/db: spec.antiAffinity of Release a/web excludes Release a/db"]);
+    assert_eq!(filtered, ["a/db: spec.antiAffinity of Release a/web excludes Release a/db"]);
 }
 
 #[test]
@@ -157,9 +154,9 @@ fn invalid_bindings_are_removed_first() {
     assert_eq!(
         filtered,
         [
-            "ReleaseBinding a/broken: spec.antiAffinity of Release a/broken is invalid: matchExpressions[0] has the \
+            "a/broken: spec.antiAffinity of Release a/broken is invalid: matchExpressions[0] has the \
              operator \"Like\": use In, NotIn, Exists or DoesNotExist",
-            "ReleaseBinding a/dots: the unique name \"acme.org.web\" of Release a/dots is not a DNS label: set \
+            "a/dots: the unique name \"acme.org.web\" of Release a/dots is not a DNS label: set \
              spec.uniqueName of the Release",
         ]
     );

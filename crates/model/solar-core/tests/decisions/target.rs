@@ -244,8 +244,7 @@ fn releases_resolved_resolved_lists_the_filtered_bindings() {
     assert_eq!(model.verdict(BERLIN, "ReleasesResolved"), "True/Resolved");
     assert_eq!(
         model.message(BERLIN, "ReleasesResolved"),
-        "Filtered: ReleaseBinding edge/berlin-web-old: Release edge/web of ReleaseBinding edge/berlin-web \
-         already has the unique name web"
+        "Filtered: ReleaseBinding edge/berlin-web-old: Release edge/web already has the unique name web"
     );
     model.settle();
     assert_eq!(model.verdict(BERLIN, "Ready"), "True/Ready");
@@ -605,25 +604,21 @@ fn releases_rendered_pending_says_the_same_before_and_after_the_task_exists() {
     model.pass(BERLIN);
     let message = model.message(BERLIN, "ReleasesRendered");
     assert_eq!(model.verdict(BERLIN, "ReleasesRendered"), "False/Pending");
-    assert!(
-        message.starts_with("Waits for release charts, among them RenderTask render-rel-web-"),
-        "{message}"
-    );
-    assert!(message.ends_with(" of Release edge/web"), "{message}");
+    assert_eq!(message, "Waits for release charts, among them that of Release edge/web");
     model.pass(BERLIN);
     assert_eq!(model.plan(BERLIN).steps, [], "nothing is written while tasks run");
     assert_eq!(model.status_writes, 1);
 }
 
 #[test]
-fn releases_rendered_pending_names_the_artifact_being_cleaned_up() {
+fn releases_rendered_pending_says_why_an_earlier_chart_is_not_deleted() {
     let mut model = Model::scene();
     let artifact = bound_artifacts(&model.plan(BERLIN))[0].clone();
-    model.terminating.insert(artifact.clone());
+    model.terminating.insert(artifact);
     model.pass(BERLIN);
     assert_eq!(
         model.message(BERLIN, "ReleasesRendered"),
-        format!("Waits for RenderArtifact {artifact} to be cleaned up: the registry does not answer")
+        "Waits for an earlier chart to be deleted from the registry: the registry does not answer"
     );
     assert_eq!(model.plan(BERLIN).wake_after, Some(Duration::from_secs(7)));
     assert_eq!(bound_artifacts(&model.plan(BERLIN)), std::slice::from_ref(&artifact));
@@ -941,7 +936,7 @@ fn bootstrap_ready_failed_names_the_cause_and_keeps_the_earlier_chart() {
         }
     }
     assert_eq!(model.verdict(BERLIN, "BootstrapReady"), "False/Failed");
-    assert_eq!(model.message(BERLIN, "BootstrapReady"), "RenderTask render-tgt-berlin-2 failed: too large");
+    assert_eq!(model.message(BERLIN, "BootstrapReady"), "Bootstrap version 2 failed: too large");
     assert_eq!(model.status(BERLIN).bootstrap_version, 2);
     assert!(model.status(BERLIN).chart_url.unwrap().ends_with("v0.0.1"));
     assert!(

@@ -239,14 +239,9 @@ pub fn of(explanation: &Explanation) -> Advice {
         (_, ready::SUSPENDED) => {
             ("Resume it.", format!("solar-controller resume {}", word(&name.to_string())), page)
         }
-        (_, releases_resolved::NO_RELEASE_BINDINGS) => (
-            "Bind a Release to it.",
-            format!(
-                "kubectl get releasebindings -A --field-selector spec.targetRef.name={}",
-                word(&name.name)
-            ),
-            page,
-        ),
+        (_, releases_resolved::NO_RELEASE_BINDINGS) => {
+            ("Give it the labels that a Release selects.", get(kind, name, "--show-labels"), page)
+        }
         (_, releases_rendered::HELD_BACK) => (
             "Correct the Release, or revert its last change. Its workloads stay as they are.",
             describe(kind, name),
@@ -264,19 +259,19 @@ pub fn of(explanation: &Explanation) -> Advice {
             | removing::MAYBE_BOUND
             | deliverable::REMOVAL_UNCONFIRMED,
         ) => (
-            "Bind the Release again, or unbind the Release to which it gives way. If the workload should go, run `solar-controller confirm-removal` for the Release.",
+            "To keep the workload, revert the change that removes it. If it should go, run `solar-controller confirm-removal` for the Release.",
             describe(kind, name),
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         (_, removing::KEEP_NOT_APPLIED) => (
-            "Bind the Release again, and unbind it once it is installed. If its objects may go, run `solar-controller confirm-removal` for the Release.",
+            "Put the Release back on the Target, and take it off once it is installed. If its objects may go, run `solar-controller confirm-removal` for the Release.",
             describe(kind, name),
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         (_, deliverable::AWAITING_CHECK | deliverable::CHECK_FAILED) => return rollout(name, reason),
         _ if type_ == rolled_out::TYPE => return rollout(name, reason),
         _ if type_ == render_task::JOB_FAILED => (
-            "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",
+            "Correct the cause. Unless its input is wrong, the chart is tried again, or at once with the command.",
             annotate(kind, name, &format!("--overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\"")),
             page,
         ),
@@ -300,12 +295,12 @@ pub(crate) fn hold(release: &ObjectName, reason: HoldReason, targets: &[ObjectNa
     let (own, first) = (word(&release.to_string()), &targets[0]);
     let trace = format!("solar-controller trace {}", word(&format!("target/{first}")));
     match reason {
-        _ if reason.awaits_confirmation() => {
+        _ if reason.needs_confirmation() => {
             // A binding may still be meant for it, so each Target has to be named.
             let named = targets.iter().filter(|_| reason == HoldReason::MaybeBound).take(MAX_NAMES);
             let flags: Vec<_> = named.map(|it| format!(" --target {}", word(&it.to_string()))).collect();
             Advice::new(
-                "To keep the workload, bind the Release again, or unbind the Release to which it gives way. Only run the command if it should be uninstalled.",
+                "To keep the workload, revert the change that removes it. Only run the command if it should be uninstalled.",
                 format!("solar-controller confirm-removal {own}{}", flags.concat()),
                 "troubleshoot#a-removal-waits-for-a-confirmation",
             )
@@ -322,7 +317,7 @@ pub(crate) fn hold(release: &ObjectName, reason: HoldReason, targets: &[ObjectNa
             "keep-mistakes-small#held-releases",
         ),
         _ => Advice::new(
-            "Correct the field or the object named in the message. The workloads of the Release stay as they are, and the Targets deliver all other Releases.",
+            "If the message names a mistake, correct it. Meanwhile the workloads of the Release stay as they are, and the Targets deliver all other Releases.",
             trace,
             "keep-mistakes-small#held-releases",
         ),
@@ -351,12 +346,12 @@ pub(crate) fn removal(targets: &[ObjectName], are_suspended: bool) -> Advice {
     let names: Vec<_> = names.map(|it| word(&it.name)).collect();
     let (fix, change) = if are_suspended {
         (
-            "The Targets are suspended, so they remove nothing yet. If the removal is a mistake, restore the label, the selector or the binding before you resume them.",
+            "The Targets are suspended, so they remove nothing yet. If the removal is a mistake, revert the change before you resume them.",
             "-",
         )
     } else {
         (
-            "If that is a mistake, restore the label, the selector or the binding before the delay ends. After the delay, only maxUninstalls can stop the removal. To gain time, suspend the Targets with this command.",
+            "If that is a mistake, revert the change before the delay ends. After the delay, only maxUninstalls can stop the removal. To gain time, suspend the Targets with this command.",
             "=true",
         )
     };
@@ -397,8 +392,12 @@ pub(crate) fn on_unseen_target(release: &ObjectName, severity: Severity) -> Advi
             "troubleshoot#a-release-fails-on-a-cluster",
         ),
         Severity::Loss => (
-            "If that is a mistake, restore spec.targetSelector or the binding before the removal delay ends.",
+            "If that is a mistake, revert the change before the removal delay ends.",
             "troubleshoot#a-removal-has-begun",
+        ),
+        Severity::Waiting => (
+            "To keep the workload, revert the change that removes it. Otherwise ask the owner of the Targets to confirm the removal.",
+            "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         _ => ("Ask the owner of the Targets why they send no report.", "troubleshoot#a-cluster-is-silent"),
     };

@@ -40,7 +40,7 @@ pub(super) fn advice(release: &ObjectName, state: &RolloutStatus, stall: &Stall)
                     " Set spec.rollout.maxOffline, so that later revisions do not wait for switched-off clusters."
                 }
                 (_, Some(_)) => {
-                    " maxOffline does not excuse a Target that a change may have cut off, or the whole first stage."
+                    " maxOffline only covers Targets that were already silent before the change, and never all Targets of the first stage."
                 }
             };
             Some(Advice::new(format!("{fix}{budget}"), skip?, PAGE))

@@ -64,7 +64,8 @@ fn joined(holds: Holds<'_>) -> Vec<Group<'_>> {
     let mut groups: Vec<Group<'_>> = Vec::new();
     for ((severity, release, reason), targets) in holds {
         let is_same = |it: &&mut Group<'_>| {
-            [reason, it.reason] == [HoldReason::RemovalDelay; 2]
+            reason == it.reason
+                && matches!(reason, HoldReason::RemovalDelay | HoldReason::ConfirmationDelay)
                 && it.targets.iter().map(|it| &it.meta.name).eq(targets.iter().map(|it| &it.meta.name))
         };
         match groups.iter_mut().find(is_same) {
@@ -94,8 +95,8 @@ pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<FleetFinding> {
     let finding = |Group { severity, reason, releases, targets }| {
         let (release, others) = (releases[0], &releases[1..]);
         let items = targets[0].status.get().held;
-        let item =
-            items.iter().find(|it| it.release == release.to_string() && HoldReason::as_shown(it) == reason);
+        let has_reason = |it| [HoldReason::of(it), HoldReason::as_shown(it)].contains(&reason);
+        let item = items.iter().find(|it| it.release == release.to_string() && has_reason(*it));
         let left =
             (reason == HoldReason::RemovalDelay).then(|| time_left(&targets, &releases, now)).flatten();
         let names: Vec<_> = others.iter().map(ToString::to_string).collect();
@@ -119,7 +120,7 @@ pub(super) fn of(snapshot: &Snapshot, now: Timestamp) -> Vec<FleetFinding> {
         FleetFinding {
             advice: Some(advice),
             // The user did not ask for this wait: the controller suspects that the removal is a mistake.
-            needs_attention: finding.needs_attention || reason.awaits_confirmation(),
+            needs_attention: finding.needs_attention || reason.needs_confirmation(),
             targets,
             other_releases: others.iter().copied().cloned().collect(),
             ..finding
@@ -141,6 +142,7 @@ mod tests {
             (HoldReason::Stopped, [Some(Stuck), Some(Stuck), None]),
             (HoldReason::Waiting, [Some(Waiting), Some(Stuck), None]),
             (HoldReason::RemovalDelay, [Some(Loss); 3]),
+            (HoldReason::ConfirmationDelay, [Some(Waiting); 3]),
             (HoldReason::TooManyUninstalls, [Some(Waiting); 3]),
             (HoldReason::Leaving, [None; 3]),
         ] {

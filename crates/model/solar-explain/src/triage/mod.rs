@@ -26,7 +26,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use serde::{Serialize, Serializer};
 use solar_api::Stall;
-use solar_api::conditions::{chart_available, installed, removing};
+use solar_api::conditions::{chart_available, deliverable, installed, removing};
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::counted;
 use solar_core::rollout::target_name;
@@ -100,6 +100,7 @@ impl FleetFinding {
         let severity = match &explanation.condition {
             _ if !explanation.is_broken() => Severity::Waiting,
             Some(condition) if condition.type_ == chart_available::TYPE => Severity::Loss,
+            Some(condition) if condition.reason == deliverable::REMOVAL_UNCONFIRMED => Severity::Waiting,
             _ => Severity::Stuck,
         };
         let is_target = first.kind == "Target";
@@ -108,6 +109,7 @@ impl FleetFinding {
             object: (!is_target).then(|| first.clone()),
             reported_at: explanation.reported_at(),
             advice: Some(advice::in_cache(cache, explanation)),
+            needs_attention: explanation.is_broken(),
             ..Self::new(severity, explanation.subject(), explanation.message.clone())
         }
     }
@@ -149,6 +151,7 @@ pub fn findings(
     now: Timestamp,
 ) -> Vec<FleetFinding> {
     let (mut found, mut holds) = (outages::of(snapshot, now), holds::of(snapshot, now));
+    found.extend(unseen::of(snapshot, &found).into_iter().filter(|it| it.severity == Severity::Outage));
     let obstacles = snapshot.obstacles();
     // The place of each cause in `found`. Targets that fail for the same reason may name different objects.
     let mut places: BTreeMap<String, usize> = BTreeMap::new();
@@ -158,17 +161,28 @@ pub fn findings(
         if is_told_otherwise(snapshot, explanation) {
             continue;
         }
-        if let Some(at) = explanation.stall(&snapshot.cache).and_then(|(_, it)| cause_of(it, &found)) {
+        let stall = explanation.stall(&snapshot.cache);
+        if let Some(at) = stall.and_then(|(_, it)| cause_of(it, &found)) {
             let release = explanation.object().name.clone();
             effects.entry((at, "This also stalls the rollout of")).or_default().push(release);
             continue;
         }
-        let mut finding = FleetFinding::explained(&snapshot.cache, explanation);
+        let written = explanation.as_written(&snapshot.cache);
+        let mut finding = FleetFinding::explained(&snapshot.cache, &written);
+        // The outage of the Release has the words of the cluster.
+        if let Some((state, stall)) = stall.filter(|(_, it)| it.reason == Stall::FAILED)
+            && found.iter().any(|it| it.severity == Severity::Outage && it.object == finding.object)
+        {
+            finding.message = format!(
+                "Revision {} has stopped in stage {}, because it fails there. `rollout status` says what happens next",
+                state.revision, stall.stage
+            );
+        }
         finding.is_sampled = examples && !finding.targets.is_empty();
         // This explanation knows more than the hold of its Release, which knows all the Targets.
         let is_about = |it: &FleetFinding| {
-            it.severity == finding.severity
-                && explanation.path.iter().any(|step| it.object.as_ref() == Some(&step.object))
+            (it.severity, it.needs_attention) == (finding.severity, finding.needs_attention)
+                && written.path.iter().any(|step| it.object.as_ref() == Some(&step.object))
         };
         let hold = holds.iter().position(is_about).map(|at| holds.remove(at));
         let held = hold.as_ref().filter(|it| it.subject != finding.subject).and_then(|it| it.object.clone());

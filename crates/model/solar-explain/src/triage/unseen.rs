@@ -11,6 +11,7 @@ use crate::{Snapshot, advice, releases};
 
 /// Returns the severity of a condition of a Release, unless the explanation of that Release covers it.
 fn severity(Condition { type_, reason, .. }: &Condition, summary: &ReleaseSummary) -> Option<Severity> {
+    let is_held = |hold: HoldReason| summary.hold.as_deref() == Some(hold.as_str());
     match (&**type_, &**reason) {
         // Earlier content may fail while the current one waits for its stage.
         (installed::TYPE, _)
@@ -19,9 +20,8 @@ fn severity(Condition { type_, reason, .. }: &Condition, summary: &ReleaseSummar
             Some(Severity::Outage)
         }
         (installed::TYPE, installed::SILENT) => Some(Severity::Warning),
-        (deliverable::TYPE, _) if summary.hold.as_deref() == Some(HoldReason::RemovalDelay.as_str()) => {
-            Some(Severity::Loss)
-        }
+        (deliverable::TYPE, _) if is_held(HoldReason::RemovalDelay) => Some(Severity::Loss),
+        (deliverable::TYPE, _) if is_held(HoldReason::ConfirmationDelay) => Some(Severity::Waiting),
         _ => None,
     }
 }
@@ -37,17 +37,19 @@ pub(super) fn of(snapshot: &Snapshot, known: &[FleetFinding]) -> Vec<FleetFindin
             let Some(severity) = severity(&condition, &summary) else { continue };
             let mut bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(name.clone()));
             // A Target that is losing the Release has no binding.
-            let is_unseen = severity == Severity::Loss
+            let is_unseen = condition.type_ == deliverable::TYPE
                 || bindings.any(|it| releases::is_unseen(snapshot, &it.target.namespace));
             let finding = FleetFinding::of_release(severity, name, condition.message);
             // The warning about a selector or a stage has no subject, and is another matter.
             let is_same = |it: &FleetFinding| {
-                !it.subject.is_empty() && (it.severity, &it.object) == (severity, &finding.object)
+                !it.subject.is_empty()
+                    && it.needs_attention
+                    && (it.severity, &it.object) == (severity, &finding.object)
             };
             let is_included = |it: &FleetFinding| it.severity == severity && it.other_releases.contains(name);
             if is_unseen && !known.iter().any(|it| is_same(it) || is_included(it)) {
-                found
-                    .push(FleetFinding { advice: Some(advice::on_unseen_target(name, severity)), ..finding });
+                let advice = Some(advice::on_unseen_target(name, severity));
+                found.push(FleetFinding { advice, needs_attention: true, ..finding });
             }
         }
     }
@@ -66,6 +68,7 @@ mod tests {
             (installed::TYPE, installed::INSTALLING, 0, "RemovalDelay", None),
             (installed::TYPE, installed::SILENT, 0, "", Some(Severity::Warning)),
             (deliverable::TYPE, deliverable::WAITING, 0, "RemovalDelay", Some(Severity::Loss)),
+            (deliverable::TYPE, deliverable::WAITING, 0, "ConfirmationDelay", Some(Severity::Waiting)),
             (deliverable::TYPE, deliverable::WAITING, 1, "Waiting", None),
         ] {
             let condition = serde_json::json!({

@@ -19,7 +19,7 @@ const NAMED: usize = 5;
 
 /// The message for a Release without any binding.
 pub(crate) const UNBOUND: &str =
-    "It is bound to no Target: give it a spec.targetSelector that matches one, such as {} for all Targets";
+    "It applies to no Target: give it a spec.targetSelector that matches one, such as {} for all Targets";
 
 pub(super) fn of(snapshot: &Snapshot) -> Vec<FleetFinding> {
     let cache = &snapshot.cache;

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
+use crate::delivery::cause::Object;
 use crate::naming::object::ObjectName;
 use crate::release_binding::CachedReleaseBinding;
 use crate::reporting::condition::{self, Status, Wanted};
@@ -19,6 +20,8 @@ pub struct Acceptance {
     pub binding: ObjectName,
     /// The condition.
     pub accepted: Wanted,
+    /// The object that the user wrote, if the release is not installed.
+    pub refused: Option<Object>,
     /// [`condition::content_hash`] of the condition.
     pub hash: u64,
     /// Whether the cached ReleaseBinding has it, or is being deleted.
@@ -37,6 +40,7 @@ impl Acceptance {
         let is_first = binding.accepted == 0 && !is_current;
         Self {
             binding: binding.meta.name.clone(),
+            refused: (accepted.status == Status::False).then(|| binding.as_written()),
             accepted,
             hash,
             is_current,
@@ -47,10 +51,9 @@ impl Acceptance {
 
     /// Returns the event about a release that is not installed.
     pub fn event(&self) -> Option<NewEvent> {
-        let note = format!("ReleaseBinding {}: {}", self.binding, self.accepted.message);
+        let note = format!("{}: {}", self.refused.as_ref()?, self.accepted.message);
         let note = condition::fit_text(&note, condition::MAX_NOTE);
-        let is_filtered = self.accepted.status == Status::False;
-        is_filtered.then_some(NewEvent { warning: true, reason: "ReleaseNotAccepted", note })
+        Some(NewEvent { warning: true, reason: "ReleaseNotAccepted", note })
     }
 }
 

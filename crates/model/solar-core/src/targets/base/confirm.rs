@@ -42,7 +42,7 @@ impl fmt::Display for StillBound {
                 "ReleaseBinding {binding} binds a Release from a namespace that is not watched, {stays}: add the \
                  namespace to --watch-namespace, or delete the ReleaseBinding"
             ),
-            Self::Unknown(binding) => write!(f, "ReleaseBinding {binding} is not in the cache yet, {stays}"),
+            Self::Unknown(_) => write!(f, "A Release has just been added to the Target, {stays}"),
             Self::Replaced(successor) => write!(
                 f,
                 "Target {successor} replaces this one, {stays}: connect the cluster to that Target, and delete this one"

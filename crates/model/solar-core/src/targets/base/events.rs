@@ -10,7 +10,7 @@ const UPDATED: &str = "Updated";
 pub(crate) const NAME_COLLISION: &str = "NameCollision";
 
 pub(crate) fn updated(task: &Arc<str>) -> TargetStep {
-    normal(UPDATED, &format!("Copied the Target's render request to RenderTask {task}"))
+    normal(UPDATED, &format!("Passed the Target's render request on to {task}"))
 }
 
 /// The event for a bootstrap version that is skipped because another object has a needed name.

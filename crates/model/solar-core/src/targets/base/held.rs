@@ -69,6 +69,8 @@ pub(crate) enum Cause {
     Delay,
     /// It gives way to another Release, and waits for the removal delay or for another loser of that Release.
     GivesWay,
+    /// It is unbound or gives way, the removal delay is not over, and `maxUninstalls` allows no removal without a confirmation.
+    ConfirmationDelay,
     /// Too many Targets would uninstall it.
     TooManyUninstalls,
     /// Its `maxUninstalls` is wrong.
@@ -167,6 +169,7 @@ impl Cause {
             Self::KeepNotApplied    => (Reason::KeepNotApplied,    Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
             Self::Delay             => (Reason::RemovalDelay,      Effect::Delays, Shown::Nowhere,     Blame::Nobody),
             Self::GivesWay          => (Reason::Leaving,           Effect::Delays, Shown::Nowhere,     Blame::Nobody),
+            Self::ConfirmationDelay => (Reason::ConfirmationDelay, Effect::Delays, Shown::Nowhere,     Blame::Nobody),
             Self::TooManyUninstalls => (Reason::TooManyUninstalls, Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
             Self::WrongLimit        => (Reason::Stopped,           Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
             Self::Leaving           => (Reason::Leaving,           Effect::LetsGo, Shown::Nowhere,     Blame::Nobody),

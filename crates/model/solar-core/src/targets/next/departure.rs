@@ -291,19 +291,21 @@ impl<'a> Departure<'a> {
     }
 
     fn delayed(&self, facts: &Facts<'_>) -> (Cause, String) {
-        const UNLESS: &str = ", unless a ReleaseBinding follows soon";
-        let release = self.release;
-        let limit = limit::applying(facts, release, self.entry).filter(|_| !self.is_kept);
+        let (change, limit) = (self.change(), limit::applying(facts, self.release, self.entry));
+        if !self.is_kept && matches!(limit, Some(Ok(Share::Count(0) | Share::Percent(0)))) {
+            let message =
+                format!("{change}. Its workload keeps running, and its removal waits for a confirmation");
+            return (Cause::ConfirmationDelay, message);
+        }
+        let cause = if self.winner.is_some() { Cause::GivesWay } else { Cause::Delay };
+        (cause, format!("{change}. It will be removed after the removal delay"))
+    }
+
+    /// Returns why the workload would leave.
+    fn change(&self) -> String {
         match self.winner {
-            Some(_) => (Cause::GivesWay, format!("Release {release} gives way soon")),
-            None if matches!(limit, Some(Ok(Share::Count(0) | Share::Percent(0)))) => (
-                Cause::Delay,
-                format!("Release {release} is unbound, and its removal waits for a confirmation{UNLESS}"),
-            ),
-            None => (
-                Cause::Delay,
-                format!("Release {release} is unbound, and will be removed from the Target{UNLESS}"),
-            ),
+            Some(winner) => format!("Release {} has to give way to Release {winner}", self.release),
+            None => format!("Release {} was deleted, or no longer applies to the Target", self.release),
         }
     }
 
@@ -317,17 +319,11 @@ impl<'a> Departure<'a> {
     }
 
     fn maybe_restored(&self) -> (Cause, String) {
-        let (release, name, remedy, confirm) =
-            (self.release, &self.entry.name, self.remedy(), self.confirm_command());
-        let (change, doubt) = match self.winner {
-            Some(_) => (format!("Release {release} has to give way"), "the conflict may come from a backup"),
-            None => (
-                format!("No ReleaseBinding names Release {release}"),
-                "its binding may only be missing after a restore or a rebuild",
-            ),
-        };
+        let (change, name, remedy, confirm) =
+            (self.change(), &self.entry.name, self.remedy(), self.confirm_command());
         let message = format!(
-            "{change}, but the workload {name} stays, because {doubt}. To keep it, apply git, or {remedy}. To remove it, run `{confirm}`"
+            "{change}. The workload {name} stays, because that may only be so after a restore or a rebuild. To keep it, apply git, \
+             or {remedy}. To remove it, run `{confirm}`"
         );
         (Cause::UnbindingNotSeen, message)
     }
@@ -335,8 +331,8 @@ impl<'a> Departure<'a> {
     /// Returns how to keep the workload.
     fn remedy(&self) -> String {
         match self.winner {
-            Some(winner) => format!("correct or unbind Release {winner}, to which it gives way"),
-            None => "bind it again".to_owned(),
+            Some(winner) => format!("correct or remove Release {winner}, to which it gives way"),
+            None => "put the Release back on the Target".to_owned(),
         }
     }
 
@@ -356,5 +352,7 @@ pub(super) fn leaving(release: &ObjectName) -> String {
 
 /// Returns the message for a Release that has to give way to `winner`.
 pub(super) fn held_winner(winner: &ObjectName) -> String {
-    format!("It gives way to Release {winner}, but that is held. Correct that Release, or unbind it")
+    format!(
+        "It gives way to Release {winner}, but that is held. Correct that Release, or take it off the Target"
+    )
 }

@@ -29,9 +29,9 @@ pub(super) fn about(
     let unknown =
         bound.iter().filter_map(Bound::may_mean_any).find(|it| it.release.namespace == namespace)?;
     let message = format!(
-        "ReleaseBinding {} cannot be matched to a workload, for example because its Release is missing. The workload {name} \
-         stays, because the binding may be meant for it: correct the binding or its Release, or delete the binding",
-        unknown.binding
+        "Release {} or its chart is missing. The workload {name} stays, because that Release may be meant to take it over: \
+         correct that Release or the reference to it, or take it off the Target",
+        unknown.release
     );
     Some((Cause::MaybeBound, message))
 }

@@ -50,7 +50,11 @@ fn must_wait(arrival: Arrival, conflict: Conflict, staying: Staying<'_>) -> bool
         (Arrival::Installs, Conflict::Unknown { may_displace, .. }, Some(Cause::UnbindingNotSeen)) => {
             may_displace
         }
-        (Arrival::Installs, Conflict::Unknown { has_waited, .. }, Some(Cause::Delay)) => has_waited,
+        (
+            Arrival::Installs,
+            Conflict::Unknown { has_waited, .. },
+            Some(Cause::Delay | Cause::ConfirmationDelay),
+        ) => has_waited,
         (Arrival::TakesOver, Conflict::Displaces, _) => staying.may_be_from_restore,
         _ => false,
     }

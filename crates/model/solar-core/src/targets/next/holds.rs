@@ -7,7 +7,7 @@ use super::facts::Facts;
 use super::limit;
 use super::outcome::{Bound, NextEntry};
 use crate::naming::object::ObjectName;
-use crate::targets::base::held::{Cause, Held};
+use crate::targets::base::held::{Cause, Effect, Held};
 use crate::targets::base::timers::Timers;
 use crate::time::retry;
 
@@ -56,7 +56,7 @@ fn of_loser(facts: &Facts<'_>, winner: &Bound<'_>) -> Option<Held> {
 fn of_departure(facts: &Facts<'_>, it: &Departure<'_>) -> Option<Held> {
     let (release, identity) = (it.release.clone(), it.entry.identity.clone());
     if let Some((cause, message)) = it.hold.clone() {
-        let until = it.delay_ends.filter(|_| matches!(cause, Cause::Delay | Cause::GivesWay));
+        let until = it.delay_ends.filter(|_| cause.meaning().effect == Effect::Delays);
         return Some(Held { release, cause, message, identity: Some(identity), until });
     }
     let counts = !it.is_kept && !it.is_confirmed() && limit::applying(facts, it.release, it.entry).is_some();

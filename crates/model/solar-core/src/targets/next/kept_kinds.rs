@@ -58,7 +58,7 @@ pub(super) fn doubt(
     (!is_safe).then(|| {
         let message = format!(
             "No report shows that helm.keep of Release {release} has reached the cluster, so an uninstall may delete the objects \
-             that it should keep. Bind it again until it is installed, or run `solar-controller confirm-removal {release}`"
+             that it should keep. Put it back on the Target until it is installed, or run `solar-controller confirm-removal {release}`"
         );
         (Cause::KeepNotApplied, message)
     })

@@ -42,7 +42,7 @@ pub(super) fn hold_differing(facts: &Facts<'_>, all: &mut [Bound<'_>], timers: &
         bound.last.take_if(|last| last.presence().is_dropped());
         let difference = match (bound.last, likeness(bound)) {
             (None, _) => {
-                "was removed from this cluster before its Target was restored or created. To leave it so, apply git, or unbind it"
+                "was removed from this cluster before its Target was restored or created. To leave it so, apply git, or take it off the Target"
             }
             (Some(_), Some(Likeness::Differs)) => {
                 "differs from the workload that this Target has found, as after a restore or a rebuild. To keep what runs, apply \

@@ -10,8 +10,12 @@ use crate::relations::share::Share;
 use crate::render_task::InstalledRelease;
 
 /// The reasons for which a Target counts as about to lose a workload.
-pub(crate) const LEAVING: [HoldReason; 3] =
-    [HoldReason::RemovalDelay, HoldReason::Leaving, HoldReason::TooManyUninstalls];
+pub(crate) const LEAVING: [HoldReason; 4] = [
+    HoldReason::RemovalDelay,
+    HoldReason::ConfirmationDelay,
+    HoldReason::Leaving,
+    HoldReason::TooManyUninstalls,
+];
 
 /// Whether one more Target may uninstall a workload.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -131,7 +131,7 @@ impl<'a> Neighbours<'a> {
 
 fn missing(release: &ObjectName, name: &str) -> String {
     format!(
-        "Release {release} depends on {name}, but the Target has no Release with this unique name: bind one, or correct \
+        "Release {release} depends on {name}, but the Target has no Release with this unique name: add one, or correct \
          spec.dependsOn"
     )
 }

@@ -59,7 +59,6 @@ fn hold(
         return Some((Cause::Waits, message));
     }
     let is_delayed = timers.delays(facts.clock, Missing::Predecessor(last.name.clone()));
-    is_delayed.then(|| {
-        (Cause::Succeeds, format!("It replaces Release {predecessor}, unless a ReleaseBinding follows soon"))
-    })
+    is_delayed
+        .then(|| (Cause::Succeeds, format!("It replaces Release {predecessor} after the removal delay")))
 }

@@ -83,7 +83,7 @@ fn removal_begins(stored: &api::TargetStatus, status: &api::TargetStatus) -> Opt
     let new = Vec::from_iter(&delayed(status) - &delayed(stored));
     let note = || {
         format!(
-            "The removal delay has begun for these Releases, which are no longer bound or give way: {}",
+            "The removal delay has begun for these Releases, which no longer apply to the Target: {}",
             new.join(", ")
         )
     };

@@ -14,7 +14,7 @@ use crate::targets::base::held::{Effect, Held, Shown};
 use crate::targets::base::view::View;
 use crate::targets::bootstrap::chart::BootstrapState;
 use crate::targets::charts::chart::ChartProgress;
-use crate::targets::charts::release_charts::{ReleaseChart, ReleaseCharts};
+use crate::targets::charts::release_charts::ReleaseCharts;
 use crate::targets::next::next_chart::NextChart;
 use crate::targets::next::wait::Wait;
 use crate::targets::wanted::registry::RenderRegistry;
@@ -42,7 +42,7 @@ pub(crate) fn releases_rendered(
     let names = if let Some(Wait::Names(hold)) = &next.wait { Some(hold.to_string()) } else { None };
     let failure = |held: &Held| format!("Release {}: {}", held.release, held.message);
     let fault = unresolved(view, registry)
-        .or_else(|| nothing_bound(releases))
+        .or_else(|| nothing_bound(view, releases))
         .or_else(|| conflict(releases))
         .or_else(|| listed(reason::RELEASE_FAILED, messages(Shown::Filtered)))
         .or_else(|| missing(releases, messages(Shown::Missing)))
@@ -66,11 +66,11 @@ fn unresolved(view: &View<'_>, registry: &RenderRegistry) -> Fault {
     registry.usable.is_none().then(|| (reason::PENDING, waits()))
 }
 
-fn nothing_bound(releases: &Releases) -> Fault {
+fn nothing_bound(view: &View<'_>, releases: &Releases) -> Fault {
     if releases.bindings == 0 {
         return Some((reason::NO_RELEASE_BINDINGS, releases.none_bound().to_owned()));
     }
-    let message = || format!("No bound release can be accepted: {}", joined(&releases.filtered));
+    let message = || format!("No Release can be accepted: {}", releases.refusals(view));
     releases.all_filtered().then(|| (reason::ALL_RELEASE_BINDINGS_FILTERED, message()))
 }
 
@@ -99,9 +99,7 @@ fn unmatched(charts: &ReleaseCharts) -> Fault {
 /// Names only the last chart that is not ready. A message with all of them would cause a status write for each chart.
 fn pending(releases: &Releases, release_charts: &ReleaseCharts) -> Fault {
     let cleaned = release_charts.charts.iter().find_map(|chart| match &chart.state.progress {
-        ChartProgress::TagBeingDeleted { cause, .. } => {
-            Some(tag_being_deleted(&chart.state.artifact.name, cause))
-        }
+        ChartProgress::TagBeingDeleted { cause, .. } => Some(tag_being_deleted(cause)),
         _ => None,
     });
     let awaited = || {
@@ -109,10 +107,9 @@ fn pending(releases: &Releases, release_charts: &ReleaseCharts) -> Fault {
             .charts
             .iter()
             .rfind(|chart| !matches!(chart.state.progress, ChartProgress::Rendered { .. }))?;
-        let task = &awaited.state.chart.task;
         Some(format!(
-            "Waits for release charts, among them RenderTask {task} of Release {}",
-            release(awaited)
+            "Waits for release charts, among them that of Release {}",
+            awaited.bound.release.meta.name
         ))
     };
     let undecided = || {
@@ -125,12 +122,8 @@ fn pending(releases: &Releases, release_charts: &ReleaseCharts) -> Fault {
     cleaned.or_else(awaited).or_else(undecided).map(|message| (reason::PENDING, message))
 }
 
-fn tag_being_deleted(artifact: &str, cause: &str) -> String {
-    format!("Waits for RenderArtifact {artifact} to be cleaned up: {cause}")
-}
-
-fn release(chart: &ReleaseChart) -> &ObjectName {
-    &chart.bound.release.meta.name
+fn tag_being_deleted(cause: &str) -> String {
+    format!("Waits for an earlier chart to be deleted from the registry: {cause}")
 }
 
 /// Joins the sentences. Several Releases may share one.
@@ -171,11 +164,7 @@ pub(crate) fn bootstrap_ready(
             actions.collect::<Vec<_>>().join(" and ")
         }
     };
-    Wanted::no(
-        TYPE,
-        WAITING,
-        format!("The next bootstrap chart {action}, unless a ReleaseBinding follows soon"),
-    )
+    Wanted::no(TYPE, WAITING, format!("The next bootstrap chart {action}, once the removal may go ahead"))
 }
 
 /// `BootstrapReady` of a Target that needs no chart, if it could not look for earlier ones. That is no failure, since it has nothing to deliver.
@@ -189,7 +178,7 @@ pub(crate) fn unread(view: &View<'_>, next: &NextChart) -> Option<Wanted> {
 pub(crate) fn unknown_entry(release: &ObjectName) -> String {
     format!(
         "Release {release} is held, and no earlier chart says how it runs, so no chart can keep it: correct the Release, or \
-         unbind it"
+         take it off the Target"
     )
 }
 
@@ -205,8 +194,8 @@ pub(super) fn state_of_chart(bootstrap_chart: &BootstrapState) -> Wanted {
             );
         }
         BootstrapState::Waits(Wait::Bindings) => {
-            let message = "Waits for further ReleaseBindings: a cluster may still run releases of an earlier Target of \
-                           this name";
+            let message =
+                "Waits for further Releases: a cluster may still run those of an earlier Target of this name";
             return Wanted::no(TYPE, WAITING, message);
         }
         BootstrapState::Waits(Wait::LastChart(release)) => {
@@ -227,23 +216,21 @@ pub(super) fn state_of_chart(bootstrap_chart: &BootstrapState) -> Wanted {
         }
         BootstrapState::Wanted(bootstrap) => bootstrap,
     };
-    let chart = &bootstrap.state.chart;
+    let (chart, version) = (&bootstrap.state.chart, bootstrap.version);
     match &bootstrap.state.progress {
         ChartProgress::Preparing => preparing(),
         ChartProgress::Rendered { .. } if bootstrap.is_superseded => preparing(),
         ChartProgress::WithoutTask | ChartProgress::Rendering => {
-            Wanted::no(TYPE, RENDERING, format!("Waits for RenderTask {}", chart.task))
+            Wanted::no(TYPE, RENDERING, format!("Bootstrap version {version} is being rendered"))
         }
-        ChartProgress::TagBeingDeleted { cause, .. } => {
-            Wanted::no(TYPE, RENDERING, tag_being_deleted(&bootstrap.state.artifact.name, cause))
-        }
+        ChartProgress::TagBeingDeleted { cause, .. } => Wanted::no(TYPE, RENDERING, tag_being_deleted(cause)),
         ChartProgress::Rendered { digest } => Wanted::yes(
             TYPE,
             READY,
             format!("{} can be pulled, digest {digest}", chart.coordinates.chart_url()),
         ),
         ChartProgress::Failed { message, .. } => {
-            Wanted::no(TYPE, FAILED, format!("RenderTask {} failed: {message}", chart.task))
+            Wanted::no(TYPE, FAILED, format!("Bootstrap version {version} failed: {message}"))
         }
         ChartProgress::Refused { message, .. } | ChartProgress::Collision { message } => {
             Wanted::no(TYPE, FAILED, message.clone())

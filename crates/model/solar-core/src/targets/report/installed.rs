@@ -300,7 +300,7 @@ impl<'a> Comparison<'a> {
                     list.push(chart.describe_problem(&format!("An earlier chart of Release {name}")));
                 }
                 None if self.current.is_some() && evidence.runs_bootstrap() => {
-                    current.push(chart.describe_problem(&format!("The unbound release {}", chart.name)));
+                    current.push(chart.describe_problem(&format!("The removed workload {}", chart.name)));
                 }
                 None => {}
             }

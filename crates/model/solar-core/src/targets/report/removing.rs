@@ -31,14 +31,14 @@ fn describe(view: &View<'_>, removals: &Removals, newest: i64) -> Option<(&'stat
         confirmation(&view.target.meta.uid, newest)
     );
     let kept = format!(
-        "Unbound releases have deletionPolicy Keep, so these HelmReleases must be suspended on the cluster first: {}",
+        "Removed Releases have deletionPolicy Keep, so these HelmReleases must be suspended on the cluster first: {}",
         removals.handovers.join(", ")
     );
     let waits = removals
         .dependencies
         .iter()
         .map(|(name, dependents)| format!("{name} is removed after {dependents}"));
-    let order = format!("The unbound release {}", waits.collect::<Vec<_>>().join("; "));
+    let order = format!("The workload {}", waits.collect::<Vec<_>>().join("; "));
     let (reason, message) = match (removals.handovers.is_empty(), view.has_report()) {
         (true, _) if removals.dependencies.is_empty() => return None,
         (true, false) => (AWAITING_DEPENDENTS, order),

@@ -38,7 +38,7 @@ pub(crate) fn of(
     let rendered = conditions::releases_rendered(view, registry, releases, release_charts, next);
     let parts = [
         registry.condition.clone(),
-        releases.condition(),
+        releases.condition(view),
         rendered.condition.clone(),
         conditions::unread(view, next)
             .unwrap_or_else(|| conditions::bootstrap_ready(bootstrap_chart, releases, next)),

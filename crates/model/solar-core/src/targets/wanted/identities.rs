@@ -55,7 +55,7 @@ pub enum Hold {
     /// The workload runs in another namespace.
     #[error(
         "Release {release} would move the workload {unique_name} to another namespace, which Flux cannot do in place: set \
-         spec.targetNamespace to {running:?}, or unbind all Releases with this unique name until the cluster has \
+         spec.targetNamespace to {running:?}, or take all Releases with this unique name off the Target until the cluster has \
          uninstalled it"
     )]
     Namespace {
@@ -69,8 +69,8 @@ pub enum Hold {
     /// The workload has a chart with another name.
     #[error(
         "Release {release} would replace the chart {running} of the workload {unique_name} with the chart {wanted}, which \
-         Flux cannot do in place: let spec.componentVersionRef name a version of the chart {running}, or unbind all \
-         Releases with this unique name until the cluster has uninstalled it. If it is the same chart, set helm.name of its \
+         Flux cannot do in place: let spec.componentVersionRef name a version of the chart {running}, or take all \
+         Releases with this unique name off the Target until the cluster has uninstalled it. If it is the same chart, set helm.name of its \
          resource to {running}"
     )]
     Chart {
@@ -86,7 +86,7 @@ pub enum Hold {
     /// The Helm release of the workload has another name, or is stored in another namespace.
     #[error(
         "Release {release} would change spec.helm.{field} of the workload {unique_name}, which Flux cannot do in place: \
-         {}, or unbind all Releases with this unique name until the cluster has removed it",
+         {}, or take all Releases with this unique name off the Target until the cluster has removed it",
         if running.is_empty() { "remove the field".to_owned() } else { format!("set it to {running:?}") }
     )]
     HelmRelease {
@@ -141,7 +141,7 @@ pub enum Hold {
     /// Two Releases have a workload each, and now the same unique name.
     #[error(
         "Release {release} now shares the unique name {unique_name} with another Release, and both run, so Flux would \
-         uninstall one of them: correct spec.uniqueName or spec.componentVersionRef, or unbind the Release that should go"
+         uninstall one of them: correct spec.uniqueName or spec.componentVersionRef, or take one of them off the Target"
     )]
     Displaced {
         /// The Release that would be uninstalled.
@@ -152,7 +152,7 @@ pub enum Hold {
     /// A held workload still has the unique name.
     #[error(
         "Release {release} needs the unique name {unique_name}, which the workload of Release {holder} keeps while it is \
-         held: correct that Release, or unbind it"
+         held: correct that Release, or take it off the Target"
     )]
     NameInUse {
         /// The Release that waits.
@@ -165,7 +165,7 @@ pub enum Hold {
     /// Two workloads need the same HelmRelease, because an earlier template has allowed that.
     #[error(
         "Releases {first} and {second} both use the HelmRelease that ends in {name}, so each would uninstall the other: \
-         unbind one of them until the cluster has uninstalled it"
+         take one of them off the Target until the cluster has uninstalled it"
     )]
     SameName {
         /// One Release.

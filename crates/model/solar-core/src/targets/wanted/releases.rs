@@ -21,7 +21,7 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
 use crate::reference_grant::{CachedGrant, limits};
 use crate::relations::grant;
-use crate::release::{CachedRelease, shorthand};
+use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;
 use crate::reporting::condition::Wanted;
@@ -65,8 +65,7 @@ impl BoundRelease {
     /// Returns `hasSelector` for its entry. The binding outlives a removed selector for a moment.
     pub(crate) fn has_selector(&self) -> bool {
         let release = &self.release;
-        let is_selected =
-            || self.binding.profile().is_some_and(|it| it.0 == shorthand::profile_name(&release.meta.name));
+        let is_selected = || self.binding.as_written().kind == "Release";
         release.max_uninstalls.is_none() && (release.selector.is_some() || is_selected())
     }
 
@@ -143,7 +142,7 @@ impl Releases {
     /// Returns the message for a Target without bindings. It explains why a workload may stay.
     pub(crate) fn none_bound(&self) -> &'static str {
         if self.unaccepted.is_empty() {
-            "No ReleaseBinding names this Target: select it in spec.targetSelector of a Release, or create a ReleaseBinding"
+            "No Release applies to this Target: select it in spec.targetSelector of a Release"
         } else {
             "No ReleaseBinding names this Target with a ReferenceGrant. One has lost its grant, so its workload \
              stays: grant ReleaseBinding to Target again, or delete the ReleaseBinding"
@@ -159,7 +158,7 @@ impl Releases {
     }
 
     /// `ReleasesResolved`.
-    pub(crate) fn condition(&self) -> Wanted {
+    pub(crate) fn condition(&self, view: &View<'_>) -> Wanted {
         if self.bindings == 0 {
             return Wanted::no(reason::TYPE, reason::NO_RELEASE_BINDINGS, self.none_bound());
         }
@@ -171,8 +170,15 @@ impl Releases {
         if self.filtered.is_empty() {
             return Wanted::yes(reason::TYPE, reason::NO_CONFLICTS, "Every bound release is accepted");
         }
-        let filtered: Vec<String> = self.filtered.iter().map(ToString::to_string).collect();
-        Wanted::yes(reason::TYPE, reason::RESOLVED, format!("Filtered: {}", filtered.join("; ")))
+        Wanted::yes(reason::TYPE, reason::RESOLVED, format!("Filtered: {}", self.refusals(view)))
+    }
+
+    /// Returns why each filtered binding is not accepted.
+    pub(crate) fn refusals(&self, view: &View<'_>) -> String {
+        let sentence = |it: &Filtered| {
+            Some(format!("{}: {}", view.cache.release_bindings.get(&it.binding)?.as_written(), it.reason))
+        };
+        self.filtered.iter().filter_map(sentence).collect::<Vec<_>>().join("; ")
     }
 }
 
@@ -357,7 +363,9 @@ fn pick(
         _ if is_first || awaits_stages || keeps_lost_revision => {
             Err(Lack::Stage(format!("The rollout of Release {release} has not reached this Target yet")))
         }
-        _ if of.state.is_none() => Err(Lack::Decision(format!("Release {release} has no revision yet"))),
+        _ if of.state.is_none() => Err(Lack::Decision(format!(
+            "The first rollout of Release {release} has not begun yet: if this lasts, see the conditions of that Release"
+        ))),
         Some((name, _)) => {
             Err(Lack::Object(format!("ReleaseRevision {name} of Release {release} does not exist")))
         }

@@ -2,7 +2,6 @@
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;
-use std::fmt;
 
 use solar_api::conditions::accepted;
 
@@ -43,12 +42,6 @@ pub struct Filtered {
     pub binding: ObjectName,
     /// Why the release is not installed.
     pub reason: FilterReason,
-}
-
-impl fmt::Display for Filtered {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ReleaseBinding {}: {}", self.binding, self.reason)
-    }
 }
 
 impl FilterReason {
@@ -95,14 +88,12 @@ pub enum FilterReason {
         source: selector::SelectorError,
     },
     /// Another release has the same unique name.
-    #[error("Release {winner} of ReleaseBinding {binding} already has the unique name {unique_name}")]
+    #[error("Release {winner} already has the unique name {unique_name}")]
     Duplicate {
         /// The unique name.
         unique_name: String,
         /// The other Release.
         winner: ObjectName,
-        /// The binding of the other Release.
-        binding: ObjectName,
     },
     /// A release that was accepted earlier excludes this one, or is excluded by it.
     #[error("spec.antiAffinity of Release {holder} excludes Release {excluded}")]
@@ -174,7 +165,6 @@ fn accept<'a>(
         return Err(FilterReason::Duplicate {
             unique_name: candidate.unique_name.to_owned(),
             winner: winner.release.meta.name.clone(),
-            binding: winner.binding.clone(),
         });
     }
     // The name stays taken even if anti-affinity excludes its release: a lower priority must not profit from that.

@@ -231,7 +231,7 @@ fn refused(reason: &FilterReason, release: &ObjectName, is_installed: bool) -> T
     let advice = match reason {
         FilterReason::UniqueName { .. } | FilterReason::Selector { .. } => String::new(),
         _ if is_installed => format!(
-            ". Release {release} is installed, so its workload stays: correct one of them, delete a ReleaseBinding, or \
+            ". Release {release} is installed, so its workload stays: correct one of them, take one off the Target, or \
              give the Release that stays a higher priority"
         ),
         FilterReason::Duplicate { .. } => {

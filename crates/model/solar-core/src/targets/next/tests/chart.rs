@@ -195,14 +195,14 @@ fn a_message_names_the_cause_and_the_remedy() {
             "accepts web needs=db",
             "Release fleet/web depends on db, but the Target has no Release with this unique name".into(),
         ),
-        ("runs db; stopped db", format!("so its workload stays: bind it again, or run `{confirm}`")),
+        ("runs db; stopped db", format!("so its workload stays: put the Release back on the Target, or run `{confirm}`")),
         (
             "runs db; loses db to=sql; accepts sql; stopped db",
-            "correct or unbind Release fleet/sql, to which it gives way".into(),
+            "correct or remove Release fleet/sql, to which it gives way".into(),
         ),
         (
             "runs db; loses db to=sql",
-            "It gives way to Release fleet/sql, but that is held. Correct that Release, or unbind it".into(),
+            "It gives way to Release fleet/sql, but that is held. Correct that Release, or take it off the Target".into(),
         ),
         ("runs db found=a", "after a restore or a rebuild. To keep it, apply git".into()),
         ("runs db limit=2; waited db removal=120", "Release fleet/db is being removed".into()),

@@ -7,6 +7,11 @@ fn a_workload_only_leaves_after_the_delay_or_with_a_confirmation() {
     check(&[
         ("runs db", "last:db db:Delay"),
         ("runs db; waited db removal=119", "last:db db:Delay"),
+        ("runs db limit=0", "last:db db:ConfirmationDelay"),
+        ("runs db; target edge limit=0%", "last:db db:ConfirmationDelay"),
+        ("runs db limit=0; loses db to=sql; accepts sql", "last:db new:sql db:ConfirmationDelay"),
+        ("runs db limit=1", "last:db db:Delay"),
+        ("runs db limit=0 keep", "last:db db:Delay"),
         ("runs db; waited db removal=120", "gone:db"),
         ("runs db; waited db removal=120; target edge no-registry", "last:db db:Delay"),
         ("runs db; confirmed db", "gone:db"),
