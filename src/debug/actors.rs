@@ -18,7 +18,7 @@ use solar_core::store::table::CachedObject;
 use solar_terminal::exact_age;
 use tokio::time::Instant;
 
-use super::filter::{Filter, Sort};
+use super::filter::{Filter, Sort, with};
 use super::page::{Block, Document, Mark, Value};
 use super::parts::Parts;
 use super::times::{Times, between};
@@ -87,6 +87,10 @@ impl<'a> Selection<'a> {
         Self { filter, now, matching: 0, rows: BTreeMap::new() }
     }
 
+    fn has_room(&self) -> bool {
+        self.rows.len() < self.filter.rows().saturating_add(self.filter.skip)
+    }
+
     /// Adds an actor. An actor without a snapshot is passivated.
     fn add(&mut self, key: &ActorKey, snapshot: Option<Snapshot>) {
         let state = snapshot.as_ref().map_or(PASSIVATED, |snapshot| snapshot.state);
@@ -96,7 +100,7 @@ impl<'a> Selection<'a> {
         }
         self.matching += 1;
         let order = order(self.filter.sort, key, snapshot.as_ref());
-        if self.rows.len() < self.filter.rows() {
+        if self.has_room() {
             self.rows.insert(order, snapshot);
         } else if self.rows.last_key_value().is_some_and(|(last, _)| order < *last) {
             self.rows.pop_last();
@@ -113,7 +117,7 @@ impl<'a> Selection<'a> {
         }
         let is_wanted = |kind: &str| filter.kind.is_none_or(|wanted| wanted.0 == kind);
         // Passivated actors come last in every order except that by name.
-        let may_be_rows = self.rows.len() < filter.rows() || filter.sort == Sort::Name;
+        let may_be_rows = self.has_room() || filter.sort == Sort::Name;
         if !may_be_rows && filter.namespace.is_none() && filter.name.is_none() {
             let wanted = totals.iter().filter(|(kind, _)| is_wanted(kind));
             self.matching += wanted.filter_map(|(_, states)| states.get(PASSIVATED)).sum::<usize>();
@@ -172,6 +176,9 @@ pub struct ActorsPage {
     /// How many actors the filter accepts.
     matching: usize,
     actors: Vec<Row>,
+    /// The address of the next rows, if there are any.
+    #[serde(skip)]
+    next: Option<String>,
 }
 
 /// An actor.
@@ -291,13 +298,14 @@ pub const COLUMNS: &[&str] = &[
 ];
 
 impl ActorsPage {
-    /// Selects the actors that match `filter`.
-    pub fn new(view: &View<'_>, filter: &Filter) -> Self {
+    /// Selects the actors that match `filter`, which is the query of `path`.
+    pub fn new(view: &View<'_>, filter: &Filter, path: &str) -> Self {
         let times = view.times;
         let mut selection = Selection::new(filter, times.now);
         let totals = visit(view, |key, snapshot| selection.add(key, Some(snapshot)));
         selection.add_passivated(view, &totals);
-        let rows = selection.rows.into_iter();
+        let end = selection.rows.len();
+        let rows = selection.rows.into_iter().skip(filter.skip);
         let mut rows: Vec<_> =
             rows.map(|((.., key), snapshot)| (Row::new(view, &key, snapshot), key)).collect();
         add_details(view, &mut rows);
@@ -308,6 +316,8 @@ impl ActorsPage {
             is_locked: view.is_locked,
             totals,
             matching: selection.matching,
+            next: (!rows.is_empty() && end < selection.matching)
+                .then(|| with(path, "skip", &end.to_string())),
             actors: rows.into_iter().map(|(row, _)| row).collect(),
         }
     }
@@ -353,7 +363,7 @@ impl Content for ActorsPage {
             }
             .into(),
             subtitle: format!(
-                "{}, at {}. The first {shown} are listed.{}",
+                "{}, at {}. {shown} are listed.{}",
                 if self.leader { "leader" } else { "standby" },
                 self.time,
                 if self.is_locked {
@@ -365,9 +375,10 @@ impl Content for ActorsPage {
             blocks: Vec::new(),
         };
         page.table("Actors", COLUMNS, self.actors.iter().map(|row| row.values(self.time)));
+        page.blocks.extend(self.next.iter().map(|it| Block::Text(Value::link(format!("More: {it}"), it))));
         push_totals(&mut page, &self.totals);
         page.blocks.push(Block::Text(
-            "Parameters: kind, namespace, name, state, older=5m, sort=worst|since|name|reconciles, top=50, format=json"
+            "Parameters: kind, namespace, name, state, older=5m, sort=worst|since|name|reconciles, top=50, skip=50, format=json"
                 .into(),
         ));
         page

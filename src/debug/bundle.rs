@@ -36,7 +36,8 @@ pub async fn create(debug: &Debug) -> Result<String, Panicked> {
             Some((link.what.clone(), Story::new(view, &subject, true, &overview.parts).ok()?))
         });
         let stories: Vec<_> = stories.collect();
-        let actors = ActorsPage::new(view, &Filter { top: Some(MAX_ROWS), ..Filter::default() });
+        let actors =
+            ActorsPage::new(view, &Filter { top: Some(MAX_ROWS), ..Filter::default() }, "/debug/actors");
         (overview, stories, actors)
     };
     let (mut overview, mut stories, actors) = debug.compute(collect).await?;

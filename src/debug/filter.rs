@@ -82,6 +82,8 @@ pub struct Filter {
     pub sort: Sort,
     /// The maximum number of rows; 50 by default.
     pub top: Option<usize>,
+    /// The number of rows to leave out before these.
+    pub skip: usize,
     /// The format, unless the `Accept` header decides.
     pub format: Option<Format>,
     /// Whether to show the next steps of the object.
@@ -92,7 +94,7 @@ pub struct Filter {
     pub window: Option<Duration>,
 }
 
-const PARAMETERS: [&str; 12] = [
+const PARAMETERS: [&str; 13] = [
     "kind",
     "namespace",
     "name",
@@ -101,6 +103,7 @@ const PARAMETERS: [&str; 12] = [
     "sort",
     "top",
     "limit",
+    "skip",
     "format",
     "explain",
     "compare",
@@ -139,6 +142,7 @@ impl Filter {
             "state" => self.state = Some(one_of("state", value, STATES.map(|state| (state, state)))?),
             "older" => self.older = Some(time(parameter, value)?),
             "sort" => self.sort = one_of("order", value, Sort::NAMES)?,
+            "skip" => self.skip = value.parse().map_err(|_| "skip must be a number of rows")?,
             "format" => self.format = Some(one_of("format", value, Format::NAMES)?),
             "explain" => self.explain = !matches!(value, "false" | "0"),
             "compare" => self.compare = one_of("comparison", value, [("api", true)])?,
@@ -177,6 +181,14 @@ impl Filter {
         self.state.is_none_or(|wanted| wanted == state)
             && self.older.is_none_or(|older| age.is_some_and(|age| age >= older))
     }
+}
+
+/// Returns the address `path` with this value for `parameter`, and with its other parameters.
+pub fn with(path: &str, parameter: &str, value: &str) -> String {
+    let (path, query) = path.split_once('?').unwrap_or((path, ""));
+    let others =
+        query.split('&').filter(|pair| !pair.is_empty() && pair.split('=').next() != Some(parameter));
+    format!("{path}?{}", others.chain([&*format!("{parameter}={value}")]).collect::<Vec<_>>().join("&"))
 }
 
 fn time(parameter: &str, value: &str) -> Result<Duration, String> {
@@ -241,6 +253,7 @@ mod tests {
                 "there is no state \"busy\": use one of idle, queued, running, background, passivated",
             ),
             ("limit=1001", "top must be a number from 0 to 1000"),
+            ("skip=-1", "skip must be a number of rows"),
             ("top=-1", "top must be a number from 0 to 1000"),
             ("top=1&limit=2", "top is given twice"),
             ("name=a&name=b", "name is given twice"),

@@ -3,6 +3,7 @@
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use solar_page::STYLE;
 
+use super::filter::with;
 use super::page::{Block, Document, Mark, Value};
 
 /// Returns the page as HTML. `path` is its path with the query.
@@ -12,7 +13,7 @@ pub fn print(page: &Document, path: &str) -> String {
         header class=[class(*mark)] { h1 { (headline) } p { (page.subtitle) } }
         @for it in &page.blocks { (block(it)) "\n" }
     };
-    frame(headline, Some(as_json(path)), body)
+    frame(headline, Some(with(path, "format", "json")), body)
 }
 
 /// Returns a page of the manual, whose text is already HTML.
@@ -42,13 +43,6 @@ fn frame(title: &str, json: Option<String>, body: Markup) -> String {
         }
     };
     page.into_string()
-}
-
-/// Returns the path of the same page as JSON.
-fn as_json(path: &str) -> String {
-    let (path, query) = path.split_once('?').unwrap_or((path, ""));
-    let others = query.split('&').filter(|pair| !pair.is_empty() && pair.split('=').next() != Some("format"));
-    format!("{path}?{}", others.chain(["format=json"]).collect::<Vec<_>>().join("&"))
 }
 
 fn block(block: &Block) -> Markup {
@@ -100,7 +94,7 @@ mod tests {
             ("/debug?format=html", "/debug?format=json"),
             ("/debug/actors?kind=Target&format=html&top=3", "/debug/actors?kind=Target&top=3&format=json"),
         ] {
-            assert_eq!(as_json(path), expected);
+            assert_eq!(with(path, "format", "json"), expected);
         }
     }
 

@@ -148,7 +148,8 @@ impl Debug {
         let page = match uri.path().trim_end_matches('/') {
             "" | "/debug" => self.overview(&filter).await.map(|page| print(&page, format, uri)),
             "/debug/actors" => {
-                let page = self.compute(move |view| ActorsPage::new(view, &filter)).await;
+                let path = format!("/debug/actors?{}", uri.query().unwrap_or_default());
+                let page = self.compute(move |view| ActorsPage::new(view, &filter, &path)).await;
                 page.map(|page| print(&page, format, uri))
             }
             "/debug/bundle" => bundle::create(self).await.map(|bundle| Page::text(StatusCode::OK, bundle)),

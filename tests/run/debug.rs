@@ -57,6 +57,25 @@ fn the_port_serves_the_manual() {
 }
 
 #[test]
+fn the_link_below_the_actors_leads_through_all_of_them() {
+    on_paused_time(|| async {
+        let sim = Simulation::new();
+        sim.install_examples();
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        let (mut next, mut pages) =
+            (Some("/debug/actors?kind=Target&sort=name&top=3".to_owned()), Vec::new());
+        while let Some(path) = next {
+            let page = text(&sim.running, &path).await;
+            let names = page.lines().filter_map(|it| it.split_whitespace().nth(1)?.strip_prefix("fleet/"));
+            pages.push(names.collect::<Vec<_>>().join(" "));
+            next = page.lines().find_map(|it| it.strip_prefix("More: ")).map(str::to_owned);
+        }
+        assert_eq!(pages, ["edge-1 edge-2 lab", "staging"]);
+        sim.shut_down().await;
+    });
+}
+
+#[test]
 fn every_object_is_listed_even_if_its_actor_is_passivated() {
     on_paused_time(|| async {
         let sim = Simulation::new();
