@@ -126,10 +126,16 @@ impl Commits {
             .collect()
     }
 
-    /// Returns these lines below a heading.
+    /// Returns the heading for these lines. The revisions of a Release without git have no commits.
+    pub fn heading(&self) -> String {
+        let has_commits = self.entries.iter().any(|it| it.commit.is_some());
+        format!("{}, the newest first:", if has_commits { "Commits" } else { "Revisions" })
+    }
+
+    /// Returns these lines below their heading.
     pub fn text(&self) -> Vec<String> {
         let lines = self.lines();
-        let heading = (!lines.is_empty()).then(|| "Commits, the newest first:".to_owned());
+        let heading = (!lines.is_empty()).then(|| self.heading());
         heading.into_iter().chain(lines.iter().map(|it| format!("  {it}"))).collect()
     }
 
@@ -240,6 +246,23 @@ impl Subject<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn revisions_without_commits_are_not_called_commits() {
+        for (commit, expected) in [(None, "Revisions, "), (Some("8edd166"), "Commits, ")] {
+            let entry = Entry {
+                revision: "r1".to_owned(),
+                commit: commit.map(Into::into),
+                subject: None,
+                brought_by: Some(Source::Range),
+                unapproved_stage: None,
+                withdrawn: false,
+                text: String::new(),
+            };
+            let text = Commits { entries: vec![entry], ..Commits::default() }.text();
+            assert!(text[0].starts_with(expected), "{text:?}");
+        }
+    }
 
     #[test]
     fn a_commit_is_named_by_its_first_digits_and_its_suffix() {

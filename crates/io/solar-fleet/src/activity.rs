@@ -107,10 +107,11 @@ where
 fn of_revision(revision: &ReleaseRevision) -> Option<Entry> {
     let (spec, annotations) = (&revision.spec, revision.annotations());
     let version = spec.chart.as_ref().map_or(&spec.component_version_ref.name, |it| &it.version);
-    let commit = annotations.get(SOURCE_COMMIT_ANNOTATION).map(|commit| {
-        let subject = annotations.get(SOURCE_SUBJECT_ANNOTATION).map_or("", String::as_str);
-        format!("commit {} {subject}", commit.chars().take(7).collect::<String>())
-    });
+    let commit =
+        annotations.get(SOURCE_COMMIT_ANNOTATION).and_then(|it| source::short_commit(it)).map(|commit| {
+            let subject = annotations.get(SOURCE_SUBJECT_ANNOTATION).map_or("", String::as_str);
+            format!("commit {commit} {subject}")
+        });
     let change = source::Source::of(&revision.metadata).and_then(source::Source::words).map(str::to_owned);
     let own = format!("Revision {} has version {version}", id_in(revision.metadata.name.as_deref()?));
     let parts: Vec<_> =
@@ -163,6 +164,24 @@ fn combine(mut entries: Vec<Entry>, since: Timestamp) -> Vec<Entry> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_revision_names_its_commit_as_all_other_views_do() {
+        for (commit, expected) in [
+            ("abcdef012345", "; commit abcdef0 Fix it"),
+            ("abcdef012345-dirty", "; commit abcdef0-dirty Fix it"),
+            ("<b>bold</b>", "Revision r1 has version web-1"),
+        ] {
+            let mut revision = ReleaseRevision::new("web-r1", solar_api::ReleaseRevisionSpec::default());
+            revision.spec.component_version_ref.name = "web-1".to_owned();
+            revision.metadata.namespace = Some("fleet".to_owned());
+            revision.metadata.creation_timestamp = Some(Timestamp::UNIX_EPOCH.into());
+            let annotations = [(SOURCE_COMMIT_ANNOTATION, commit), (SOURCE_SUBJECT_ANNOTATION, "Fix it")];
+            revision.annotations_mut().extend(annotations.map(|(key, it)| (key.to_owned(), it.to_owned())));
+            let message = of_revision(&revision).unwrap().message;
+            assert!(message.contains(expected) && !message.contains("<b>"), "{message}");
+        }
+    }
 
     #[test]
     fn the_newest_entry_comes_first_and_only_targets_share_one() {

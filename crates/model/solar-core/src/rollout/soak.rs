@@ -132,7 +132,7 @@ impl<'a> Run<'a> {
         let Some(first) = missing.first() else { return Ok(()) };
         let (stage, others) = (&self.stages.list[at], if missing.len() > 1 { " and others" } else { "" });
         let what = format!(
-            "has soaked in stage {}, and waits for a report from {first}{others} that is not older than {asked}",
+            "has soaked in stage {}, and waits for a report from {first}{others}, which was requested at {asked}",
             stage.name
         );
         self.waits(RolloutReason::Soaking, &what)
