@@ -18,7 +18,7 @@ const KINDS: &str = "Kinds";
 const REFERENCE: &str = "Reference";
 const DEVELOPMENT: &str = "Development";
 
-/// The pages in the order of reading. A name has no folder, because the web page reads `/docs/A/B` as the section B of A.
+/// The pages in the order of reading. A name has no folder, because it is one segment of an address, as in `/docs/NAME`.
 pub const PAGES: &[Page] = &[
     page!(HANDBOOK, "handbook" / "concepts"),
     page!(HANDBOOK, "handbook" / "install"),

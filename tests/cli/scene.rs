@@ -108,10 +108,14 @@ impl Scene {
         self.succeeds("kubectl", "apply --validate=false -f objects.json");
     }
 
+    /// Returns the address of the web page.
+    pub fn page_address(&self) -> &str {
+        self.dev.printed.iter().find_map(|line| address(line)).unwrap()
+    }
+
     /// Returns the response of the web page.
     pub fn page(&self, path: &str) -> String {
-        let page = self.dev.printed.iter().find_map(|line| address(line)).unwrap();
-        request(page, &format!("GET {path}"), page)
+        request(self.page_address(), &format!("GET {path}"), self.page_address())
     }
 
     /// Returns the address of the debug pages.

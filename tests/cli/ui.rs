@@ -1,5 +1,7 @@
 //! The page of `dev` in a browser, and `ui` with a real API server.
 
+mod incidents;
+
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::Path;
@@ -72,7 +74,8 @@ fn steer(browser: &mut Browser, url: &str, kubectl: &impl Fn(&str)) {
     browser.shows(&["Nothing was changed", "has become withdrawn"]);
 
     browser.open(&release);
-    ask(browser, "Undo", &["Undo?", "is set to revision"]);
+    browser.follow("td a.button[href*='/undo?']");
+    browser.shows(&["Undo to r", "is set to revision"]);
     confirm(browser);
     browser.shows(&["Wants fleet/podinfo-6.7.0"]);
 }
@@ -141,25 +144,21 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
             "release",
             "/releases/fleet/sales",
             &[
-                "6.7.0 Behind 4",
+                "6.7.0 (r",
+                ") Behind 4",
                 "6.7.1 Current 1 fleet/sales-0",
                 "New fleet/podinfo-6.7.1",
                 "Stable fleet/podinfo-6.7.0",
             ],
         ),
         ("activity", "/activity", &["fleet/sales", "NewRevision", "AwaitingApproval", "InstallFailed"]),
-        ("manual", "/docs/troubleshoot/a-cluster-is-silent", &["## A cluster is silent"]),
-        ("catalog", "/catalog", &["example-com-greeter-1-0-0 Available", "fleet/sales (5 bindings)"]),
+        ("manual", "/docs/troubleshoot#a-cluster-is-silent", &["A cluster is silent"]),
+        ("catalog", "/catalog", &["example-com-greeter-1-0-0 Available", "fleet/sales (5 Targets)"]),
         ("silent", "/targets/fleet/edge-1", &["Last report", "Check the agent on that cluster"]),
         (
             "target",
             "/targets/fleet/lab",
-            &[
-                "Cause: TargetReport fleet/lab",
-                "6.8.0 Failed",
-                "From the bindings to the workloads",
-                "out of memory",
-            ],
+            &["Cause: TargetReport fleet/lab", "6.8.0 Failed", "Trace the delivery", "out of memory"],
         ),
     ] {
         browser.open(&format!("{url}{path}"));
@@ -170,7 +169,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     patch("release web-next", r#"{"values":{"simulatedFailure":"\"><img src=x onerror=alert(1)>"}}"#);
     browser.shows(&["<img src=x onerror=alert(1)>"]);
     assert_eq!(browser.get("document.images.length"), 0);
-    browser.get("document.querySelector('.tree').closest('details').querySelector('summary').click()");
+    browser.follow("a[href*='?trace']");
     browser.shows(&["RenderArtifact"]);
     browser.get("document.querySelector('.node a').focus()");
     browser.press_enter();

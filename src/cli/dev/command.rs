@@ -226,7 +226,7 @@ impl Stack {
             api_url,
             None,
             solar_page::Audience::Operator,
-            crate::manual::read,
+            crate::manual::html::read,
             || Clock::machine().wall(),
         );
         marks.push(("controller", Instant::now()));

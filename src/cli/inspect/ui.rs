@@ -76,7 +76,7 @@ pub fn run(args: &UiArgs) -> Result<(), String> {
             args.authenticate.then(Signals::listen).transpose().map_err(|error| error.to_string())?;
         say(&format!("The fleet on http://{address}/\nCtrl-C ends it."));
         let served =
-            serve(listener, client, url, args.namespace.clone(), audience, crate::manual::read, || {
+            serve(listener, client, url, args.namespace.clone(), audience, crate::manual::html::read, || {
                 Clock::machine().wall()
             });
         match signals {

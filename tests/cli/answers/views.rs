@@ -242,8 +242,9 @@ fn page(place: &Place<'_>, answer: &Answer) -> Result<(), String> {
     let name = place.name;
     let list = place.scene.page(&format!("/releases?name={name}/web"));
     let row = text_between(&list, &format!(r#"href="/releases/{name}/web""#), "</tr>");
-    let (type_, reason) = answer.condition.unwrap();
-    agrees(counts_in(&row) == answer.workloads && (type_ != "RolledOut" || row.ends_with(reason)), &row)?;
+    let workloads = if answer.workloads.is_empty() { "none" } else { &answer.workloads.replace(',', "") };
+    let end = squeezed(&format!("{workloads} {}", answer.reason));
+    agrees(counts_in(&row) == answer.workloads && row.ends_with(&end), &row)?;
     let page = place.scene.page(&format!("/releases/{name}/web"));
     let is_broken = ["failed", "silent"].iter().any(|it| page.contains(&format!(r#"<header class="{it}""#)));
     agrees(is_broken == (answer.mood == Mood::Broken), page.split("<main").last().unwrap_or_default())

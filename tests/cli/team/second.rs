@@ -179,7 +179,11 @@ fn the_page_asks_the_release_manager(scene: &Scene, browser: &mut Browser, revis
         format!("{RELEASE}/pass?revision={revision}&stage=rest&in=fleet&check=release-manager&scope={scope}");
     browser.authorize(Some(&scene.token("ann")));
     browser.open(&format!("http://{address}/"));
-    browser.shows(&["You may not see the Targets", "WaitsForPerson"]);
+    browser.shows(&[
+        "You may not see the Targets",
+        "Releases on Targets that are not shown",
+        "AwaitingCheck",
+    ]);
     browser.screenshot("team-fleet");
     browser.open(&format!("http://{address}{RELEASE}"));
     browser.shows(&["waits for the check release-manager", "by rita@example.com", "1 of 1 done"]);

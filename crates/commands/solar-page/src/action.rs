@@ -76,7 +76,7 @@ pub(super) fn button(release: &ObjectName, revision: &str, order: &Order) -> Mar
 fn offered(state: &RolloutStatus, is_paused: bool) -> Vec<Order> {
     let is_withdrawn = rollout::withdrawal(state, &state.revision).is_some();
     let is_running = state.phase == RolloutPhase::Staged && !is_withdrawn && !is_paused;
-    let can_return = state.revision != state.stable && !(state.stable.is_empty() && is_withdrawn)
+    let can_return = state.revision != state.stable && !is_withdrawn
         || state.phase == RolloutPhase::Complete && state.previous.is_some();
     let orders = [
         (state.awaits_approval.is_some(), Order::Approve { stage: state.awaits_approval.clone() }),
@@ -260,7 +260,7 @@ mod tests {
             ),
             ("Staged", "new", json!({ "expedited": true }), false, "Pause, Undo"),
             ("Staged", "new", json!({}), true, "Resume, Undo"),
-            ("Staged", "new", json!({ "withdrawn": [{ "revision": "new" }] }), false, "Resume, Undo"),
+            ("Staged", "new", json!({ "withdrawn": [{ "revision": "new" }] }), false, "Resume"),
             ("AtOnce", "stable", json!({ "previous": "old" }), false, ""),
             ("Complete", "stable", json!({ "previous": "old" }), false, "Undo"),
             ("Complete", "stable", json!({}), false, ""),

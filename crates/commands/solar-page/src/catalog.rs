@@ -115,13 +115,15 @@ fn row(snapshot: &Snapshot, version: &CachedComponentVersion, users: &BTreeSet<&
             html! { (badge(if it.status == "False" { Phase::Failed } else { Phase::Silent }, &it.reason)) small { (text(&it.message)) } }
         }
     };
-    let targets =
-        |release: &ObjectName| snapshot.cache.release_bindings.count(&IndexKey::Release(release.clone()));
+    let targets = |release: &ObjectName| {
+        let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(release.clone()));
+        bindings.map(|it| &it.target).collect::<BTreeSet<_>>().len()
+    };
     html! {
         tr {
             th scope="row" { (text(&version.tag)) } td { (version.meta.name.name) } td { (availability) }
             td { span.names {
-                @for release in users.iter().take(RELEASES) { span { (link("releases", release)) span.soft { " (" (counted(targets(release), "binding")) ")" } } }
+                @for release in users.iter().take(RELEASES) { span { (link("releases", release)) span.soft { " (" (counted(targets(release), "Target")) ")" } } }
                 @if users.len() > RELEASES { span.soft { "and " (counted(users.len() - RELEASES, "other Release")) } }
                 @if users.is_empty() { span.soft { "no Release" } }
             } }

@@ -86,7 +86,7 @@ pub(super) async fn section(
     }
     let authors = Authors::read(source.client()).await;
     let about = |it: &CheckReference| {
-        html! { th scope="row" { span.soft { (text(&it.namespace)) "/" } (text(&it.name)) } td { (text(&it.stage)) } td { code { (text(&it.revision)) } } }
+        html! { th scope="row" { span.soft { (text(&it.namespace)) "/" } (text(&it.name)) } td data-label="Stage" { (text(&it.stage)) } td { code { (text(&it.revision)) } } }
     };
     html! {
         h2 #checks { "Checks" }

@@ -18,6 +18,8 @@ const PHASES: [Phase; 2] = [Phase::Idle, Phase::Ready];
 pub(super) struct Filter {
     values: BTreeMap<&'static str, String>,
     labels: LabelSelector,
+    /// The values as they were typed, including those that have a problem.
+    pub typed: BTreeMap<String, String>,
     /// Why parameters were left out.
     pub problems: Vec<String>,
 }
@@ -32,12 +34,14 @@ impl Filter {
         let known: &[&str] = match Route::of(path) {
             Route::Fleet => &["name", "namespace", "label", "release", "state", "group", "page"],
             Route::Releases => &["name", "page"],
+            Route::Activity => &["namespace"],
             Route::Catalog => &["name", "component", "page"],
             Route::Release(_) => &["from", "to", "page"],
             Route::Action(..) => {
-                &["revision", "stage", "target", "to", "was", "in", "check", "scope", "reason"]
+                &["revision", "stage", "target", "to", "was", "in", "check", "scope", "attempt", "reason"]
             }
-            Route::Target(_) | Route::Unknown => &[],
+            Route::Target(_) => &["trace"],
+            Route::Manual(_) | Route::Unknown => &[],
         };
         let mut filter = Self::default();
         for (name, value) in
@@ -48,6 +52,7 @@ impl Filter {
                 None => Err(format!("this page has these filters: [{}]", known.join(", "))),
             };
             filter.problems.extend(set.err().map(|why| format!("{name}={value}: {why}")));
+            filter.typed.entry(name.into()).or_insert_with(|| value.into());
         }
         filter
     }
@@ -144,9 +149,18 @@ mod tests {
             ("/", "label=a&label=b", 1),
             ("/", "state=broken&page=last&lable=a", 3),
             ("/releases", "namespace=fleet", 1),
+            ("/activity", "namespace=fleet", 0),
+            ("/releases/fleet/web/pass", "revision=r1&stage=a&in=fleet&check=smoke&scope=s&attempt=2", 0),
         ] {
             assert_eq!(Filter::parse(path, query).problems.len(), problems, "{path}?{query}");
         }
+    }
+
+    #[test]
+    fn a_misspelt_label_has_no_effect_and_stays_in_its_field() {
+        let filter = Filter::parse("/", "label=ring+in+(%22");
+        let field = crate::parts::field(&filter, "label", "Labels", "", []).into_string();
+        assert!(filter.get("label").is_none() && field.contains(r#"value="ring in (&quot;""#), "{field}");
     }
 
     #[test]

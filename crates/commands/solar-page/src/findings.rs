@@ -1,5 +1,7 @@
 //! The findings on the first page, under a heading for each severity.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_core::reporting::wording::{counted, grouped};
@@ -15,6 +17,7 @@ const FOLDED: usize = 20;
 /// `findings` are in their order.
 pub(super) fn list(findings: &[FleetFinding], now: Timestamp) -> Markup {
     html! { @for group in findings.chunk_by(|one, other| one.severity == other.severity) { div.group {
+        @let group = new_targets_first(group);
         h2 { (group[0].severity.heading()) }
         @for finding in group.iter().take(OPEN) { (card(finding, now)) }
         @if group.len() > OPEN {
@@ -25,6 +28,17 @@ pub(super) fn list(findings: &[FleetFinding], now: Timestamp) -> Markup {
             }
         }
     } } }
+}
+
+/// Moves the findings that only name the Targets of earlier ones to the end, so that one broken cluster hides no other.
+fn new_targets_first(findings: &[FleetFinding]) -> Vec<&FleetFinding> {
+    let mut named = BTreeSet::new();
+    let (new, repeated): (Vec<_>, Vec<_>) = findings.iter().partition(|it| {
+        let before = named.len();
+        named.extend(&it.targets);
+        it.targets.is_empty() || named.len() > before
+    });
+    [new, repeated].concat()
 }
 
 fn card(finding: &FleetFinding, now: Timestamp) -> Markup {
@@ -47,6 +61,30 @@ fn card(finding: &FleetFinding, now: Timestamp) -> Markup {
                     }
                 }
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use solar_core::naming::object::ObjectName;
+
+    use super::*;
+
+    #[test]
+    fn a_cluster_with_many_findings_does_not_fold_another_one_away() {
+        // Each word is a finding, and each of its letters is a Target.
+        for (findings, expected) in
+            [("a a a b", ["a b", "a a"]), ("ab a b c", ["ab c", "a b"]), ("a a - -", ["a -", "- a"])]
+        {
+            let finding = |word: &str| {
+                let names = word.matches(char::is_alphabetic).map(|it| ObjectName::new("fleet", it));
+                FleetFinding { targets: names.collect(), ..FleetFinding::incomplete(word.to_owned()) }
+            };
+            let findings: Vec<_> = findings.split(' ').map(finding).collect();
+            let words: Vec<_> = new_targets_first(&findings).iter().map(|it| &*it.message).collect();
+            let (open, folded) = words.split_at(OPEN);
+            assert_eq!([open.join(" "), folded.join(" ")], expected);
         }
     }
 }

@@ -9,16 +9,14 @@ use solar_api::conditions::ready;
 use solar_core::delivery::WorkloadState::{Behind, Current, Failed, NotConfirmed, Silent, Updating};
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::{counted, grouped};
-use solar_core::rollout::target_name;
 use solar_core::store::table::IndexKey;
 use solar_explain::fleet::{Counts, HELD, State};
-use solar_explain::grid::Grid;
+use solar_explain::grid::{Cell, Grid};
 use solar_explain::phase::Phase;
-use solar_explain::releases::{self, Elsewhere};
 use solar_explain::standing::Standing::{self, Worst};
 use solar_explain::standing::Standings;
 use solar_explain::triage::{self, FleetFinding, Severity};
-use solar_explain::{Object, Snapshot};
+use solar_explain::{Object, Snapshot, lines, releases};
 
 use super::filter::Filter;
 use super::memo::Memo;
@@ -89,7 +87,8 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
         filter.narrows(),
     );
     let is_blind = counts.total() == 0 && (!elsewhere.is_empty() || !snapshot.shows("Target", None));
-    let held = rows.iter().filter(|it| it.state.reason == HELD).count();
+    // The reason of a Target may be about any of its Releases.
+    let held = rows.iter().filter(|it| it.state.reason == HELD && filter.get("release").is_none()).count();
     let title = if held > 0 && phase >= Phase::Idle && snapshot.warning.is_none() {
         format!(
             "{} of {} {} a Release",
@@ -119,9 +118,11 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
     };
     // No tile shows these while their workloads are current.
     let suspended = scope().filter(|it| it.state.reason == ready::SUSPENDED).count();
+    let paused = snapshot.cache.releases.by(&IndexKey::Staged).filter(|it| it.is_paused()).count();
     let below = html! {
         @if !found.is_empty() { b { (triage::tally(&found)) } " · " }
         (counted(snapshot.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "open rollout"))
+        @if paused > 0 { " · " (counted(paused, "paused Release")) }
         @if suspended > 0 { " · " (counted(suspended, "suspended Target")) }
     };
     let body = html! {
@@ -137,16 +138,17 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
                 @if rollouts.len() > ROLLOUTS { p { a href="/releases" { "And " (counted(rollouts.len() - ROLLOUTS, "other rollout")) } } }
             }
         }
-        div { @if !elsewhere.is_empty() { (out_of_sight(&elsewhere)) } }
+        div { @if !elsewhere.is_empty() { (out_of_sight(snapshot, &elsewhere, now)) } }
         h2 #targets { "Targets" }
         (form(snapshot, filter))
-        div { @if let Some(by) = filter.get("group") { (groups(snapshot, filter, by, &rows)) } }
+        div { @if let Some(by) = filter.get("group") { (groups(snapshot, memo, &grid, filter, by, &rows)) } }
         @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, memo, &grid, filter, &rows)) }
     };
     Page::new(title, body)
 }
 
-/// Returns the Targets that match `filter`, whatever their state. A Target with an outage in `found` never looks better than that.
+/// Returns the Targets that match `filter`, whatever their state. With a filter for a Release, only its workload counts. Otherwise a
+/// Target with an outage in `found` never looks better than that.
 fn selected<'s>(
     snapshot: &'s Snapshot,
     memo: &mut Memo,
@@ -156,25 +158,40 @@ fn selected<'s>(
 ) -> Vec<Row<'s>> {
     let (standings, down) = (Standings::new(snapshot), targets_with(found, Severity::Outage));
     let row = |(name, state): (&'s ObjectName, Cow<'s, State>)| {
-        let standing = if state.phase != Phase::Silent && down.contains(name) {
+        let standing = if let Some(release) = filter.get("release") {
+            let cells = memo.row(grid, name);
+            cells.0.iter().filter(|(it, _)| is_named(it, release)).map(|(_, it)| standing_of(it)).min()?
+        } else if state.phase != Phase::Silent && down.contains(name) {
             Worst(Failed)
         } else {
             standings.get(name, &state, || memo.row(grid, name))
         };
-        Row { name, state, standing }
+        Some(Row { name, state, standing })
     };
-    snapshot.shown_targets().filter(|(name, _)| is_selected(snapshot, filter, name)).map(row).collect()
+    snapshot.shown_targets().filter(|(name, _)| is_selected(snapshot, filter, name)).filter_map(row).collect()
+}
+
+/// Returns the standing that a Target would have with only this workload.
+fn standing_of(cell: &Cell) -> Standing {
+    cell.state.map_or(if cell.is_unseen() { Standing::Ready } else { Standing::NoReleases }, Worst)
 }
 
 fn targets_with(found: &[FleetFinding], severity: Severity) -> BTreeSet<&ObjectName> {
     found.iter().filter(|it| it.severity == severity).flat_map(|it| &it.targets).collect()
 }
 
-/// Keeps the findings about the Targets in `rows`, and about other objects in the namespace of the filter.
+/// Keeps the findings about the Targets in `rows`, and about other objects in the namespace of the filter. A filter for a
+/// Release leaves out the findings about other Releases.
 fn narrow(found: &mut Vec<FleetFinding>, snapshot: &Snapshot, filter: &Filter, rows: &[Row<'_>]) {
     let chosen: Option<BTreeSet<_>> =
         (rows.len() < snapshot.states.len()).then(|| rows.iter().map(|it| it.name).collect());
     found.retain_mut(|finding| {
+        let release = finding.object.as_ref().filter(|it| it.kind == "Release").map(|it| &it.name);
+        if let Some((wanted, release)) = filter.get("release").zip(release)
+            && !finding.other_releases.iter().chain([release]).any(|it| is_named(it, wanted))
+        {
+            return false;
+        }
         if finding.targets.is_empty() {
             let both = filter.get("namespace").zip(finding.object.as_ref());
             return both.is_none_or(|(namespace, object)| *namespace == *object.name.namespace);
@@ -185,16 +202,10 @@ fn narrow(found: &mut Vec<FleetFinding>, snapshot: &Snapshot, filter: &Filter, r
 }
 
 /// The Releases whose Targets the reader does not see, as their own statuses describe them.
-fn out_of_sight(releases: &[Elsewhere]) -> Markup {
-    html! {
-        h2 { "Releases on Targets that are not shown" }
-        div.table { table.wide {
-            thead { tr { th { "Release" } th { "State" } th { "Targets" } } }
-            tbody { @for it in releases.iter().take(ROWS) {
-                tr { th scope="row" { (link("releases", &target_name(&it.release, ""))) } td { (it.state) } td { (grouped(it.targets)) } }
-            } }
-        } }
-    }
+fn out_of_sight(snapshot: &Snapshot, elsewhere: &[releases::Elsewhere], now: Timestamp) -> Markup {
+    let names: BTreeSet<_> = elsewhere.iter().map(|it| &it.release).collect();
+    let lines = lines::all(snapshot, now).into_iter().filter(|it| names.contains(&it.release));
+    html! { h2 { "Releases on Targets that are not shown" } (release::table(snapshot, lines.take(ROWS))) }
 }
 
 /// Returns the totals for the headline, in which a Target that is about to lose a workload needs attention like a failed one.
@@ -235,6 +246,12 @@ fn is_named(object: &ObjectName, text: &str) -> bool {
     })
 }
 
+/// Returns whether `text` is a part of the name of `object`. A text with a slash can also match the namespace.
+fn has_in_name(object: &ObjectName, text: &str) -> bool {
+    let text = text.to_lowercase();
+    if text.contains('/') { object.to_string().contains(&text) } else { object.name.contains(&text) }
+}
+
 fn is_selected(snapshot: &Snapshot, filter: &Filter, target: &ObjectName) -> bool {
     let has_release = |name| {
         snapshot
@@ -246,7 +263,7 @@ fn is_selected(snapshot: &Snapshot, filter: &Filter, target: &ObjectName) -> boo
             || snapshot.cache.targets.get(target).is_some_and(|it| it.holds.iter().any(|(held, _)| is_named(held, name)))
     };
     filter.get("namespace").is_none_or(|it| *it == *target.namespace)
-        && filter.get("name").is_none_or(|it| target.name.contains(&it.to_lowercase()))
+        && filter.get("name").is_none_or(|it| has_in_name(target, it))
         && filter
             .get("label")
             .is_none_or(|_| filter.has_labels(snapshot.cache.targets.get(target).map(|it| &it.labels)))
@@ -310,25 +327,33 @@ fn form(snapshot: &Snapshot, filter: &Filter) -> Markup {
 }
 
 /// A line for each group, the worst first. It links to the filter for the group.
-fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> Markup {
+fn groups(
+    snapshot: &Snapshot,
+    memo: &mut Memo,
+    grid: &Grid<'_>,
+    filter: &Filter,
+    by: &str,
+    rows: &[Row<'_>],
+) -> Markup {
     let (parameter, key) = by.split_once(':').unwrap_or((by, ""));
     let mut groups: BTreeMap<String, Totals> = BTreeMap::new();
     for Row { name, standing, .. } in rows {
         let values = match parameter {
-            "namespace" => vec![name.namespace.to_string()],
-            "state" => vec![names(*standing).1.to_owned()],
+            "namespace" => vec![(name.namespace.to_string(), *standing)],
+            "state" => vec![(names(*standing).1.to_owned(), *standing)],
             "release" => {
-                let bindings = snapshot.cache.release_bindings.by(&IndexKey::Target((*name).clone()));
-                bindings.map(|it| it.release.to_string()).collect::<BTreeSet<_>>().into_iter().collect()
+                let cells = memo.row(grid, name);
+                let all = cells.0.iter().map(|(release, cell)| (release.to_string(), standing_of(cell)));
+                all.filter(|(_, standing)| *standing != Standing::NoReleases).collect()
             }
             "label" => {
                 let value = snapshot.cache.targets.get(name).and_then(|it| it.labels.get(key));
-                vec![value.map_or_else(|| format!("!{key}"), |value| format!("{key}={value}"))]
+                vec![(value.map_or_else(|| format!("!{key}"), |value| format!("{key}={value}")), *standing)]
             }
             _ => return html! { p.note.idle { "Group by namespace, release, state or label:KEY." } },
         };
-        for value in values {
-            groups.entry(value).or_default().add(*standing);
+        for (value, standing) in values {
+            groups.entry(value).or_default().add(standing);
         }
     }
     let mut groups: Vec<_> = groups.into_iter().collect();
@@ -348,7 +373,7 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
             tbody { @for (value, counts) in groups.iter().take(GROUPS) {
                 tr {
                     th scope="row" { a href=(narrowed(value)) { @if value.starts_with('!') { "without this label" } @else { (text(value)) } } }
-                    td { (grouped(counts.total())) } td { (counts.bar()) }
+                    td data-label="Targets" { (grouped(counts.total())) } td { (counts.bar()) }
                     td { (parts::legend(counts.0.iter().rev().map(|(it, count)| (it.phase(), it.in_words(), *count)))) }
                 }
             } }
@@ -385,9 +410,9 @@ fn table(snapshot: &Snapshot, memo: &mut Memo, grid: &Grid<'_>, filter: &Filter,
             tbody { @for (Row { name, state, standing }, cells) in &rows {
                 tr {
                     th scope="row" { (link("targets", name)) }
-                    td { (parts::state(*standing, state)) }
+                    td { @if filter.get("release").is_some() { (badge(standing.phase(), names(*standing).0)) } @else { (parts::state(*standing, state)) } }
                     @for release in &columns {
-                        td { @if let Some(cell) = cells.get(release) { (parts::cell(cell)) } }
+                        @if let Some(cell) = cells.get(release) { td data-label=(text(&release.to_string())) { (parts::cell(cell)) } } @else { td {} }
                     }
                 }
             } }
@@ -400,6 +425,20 @@ fn table(snapshot: &Snapshot, memo: &mut Memo, grid: &Grid<'_>, filter: &Filter,
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_target_is_found_by_its_name_as_the_page_prints_it() {
+        let target = ObjectName::new("fleet", "store-12");
+        for (text, expected) in [
+            ("Store-1", true),
+            ("fleet/store-12", true),
+            ("fleet/", true),
+            ("other/store-12", false),
+            ("fleet", false),
+        ] {
+            assert_eq!(has_in_name(&target, text), expected, "{text}");
+        }
+    }
 
     #[test]
     fn the_verdict_is_only_good_if_the_fleet_is_known_and_nothing_is_broken() {

@@ -35,7 +35,10 @@ const KEPT: NonZeroUsize = NonZeroUsize::new(64).unwrap();
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Route<'a> {
     Fleet,
+    Activity,
     Catalog,
+    /// A page of the manual, or its contents if the name is empty.
+    Manual(&'a str),
     Releases,
     Release(ObjectName),
     Action(ObjectName, &'a str),
@@ -49,6 +52,8 @@ impl<'a> Route<'a> {
         let name = segments.get(1..3).map(|it| ObjectName::new(it[0], it[1])).filter(ObjectName::is_possible);
         match (&*segments, name) {
             ([], _) => Self::Fleet,
+            (["activity"], _) => Self::Activity,
+            (["docs", rest @ ..], _) => Self::Manual(rest.first().copied().unwrap_or_default()),
             (["catalog"], _) => Self::Catalog,
             (["releases"], _) => Self::Releases,
             (["releases", _, _], Some(name)) => Self::Release(name),
@@ -145,7 +150,7 @@ impl Pages {
         match route {
             Route::Fleet => self.with_memo(source, |it, memo| fleet::page(it, memo, filter, now)),
             Route::Catalog => catalog::page(&source.snapshot(), filter),
-            Route::Releases => self.with_memo(source, |it, memo| release::list(it, memo, filter, now)),
+            Route::Releases => release::list(&source.snapshot(), filter, now),
             Route::Release(name) => {
                 let changes =
                     self.contents.changes(source, name, filter.get("from"), filter.get("to"), grade).await;
@@ -155,11 +160,11 @@ impl Pages {
             }
             Route::Target(name) => {
                 match source.fetch(|snapshot| snapshot.tree(&Object::new("Target", name), true)).await {
-                    Ok(tree) => target::page(&source.snapshot(), name, &tree, now),
+                    Ok(tree) => target::page(&source.snapshot(), name, &tree, filter, now),
                     Err(why) => Page::missing(&format!("Target {name}"), &why),
                 }
             }
-            Route::Action(..) | Route::Unknown => {
+            Route::Action(..) | Route::Activity | Route::Manual(_) | Route::Unknown => {
                 Page::missing("There is no such page", "Choose one at the top.")
             }
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use http::{StatusCode, Uri};
 use jiff::Timestamp;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 use solar_api::conditions::{installed, releases_resolved};
 use solar_cluster::unreachable;
 use solar_core::delivery::WorkloadState;
@@ -39,12 +39,10 @@ impl Page {
         Self { status: StatusCode::OK, is_live: true, title: title.into(), body }
     }
 
-    /// Shows a part of the manual as it is written.
-    pub fn of_manual(read: Result<String, String>) -> Self {
-        match read {
-            Ok(text) => Self { is_live: false, ..Self::new("Manual", html! { pre.manual { (text) } }) },
-            Err(why) => Self::missing("Manual", &why),
-        }
+    /// Shows a page of the manual, which is given as its title and its HTML.
+    pub fn of_manual(read: Option<(String, String)>) -> Self {
+        let Some((title, text)) = read else { return Self::missing("Manual", "It has no such page.") };
+        Self { is_live: false, ..Self::new(title, html! { article { (PreEscaped(text)) } }) }
     }
 
     pub fn missing(title: &str, why: &str) -> Self {
@@ -107,16 +105,16 @@ fn notes(filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
         super::kinds().filter_map(|kind| unreadable.sentence(kind, unreadable.names(kind).next()?));
     html! {
         @for (why, kinds) in kinds {
-            @let kinds = if kinds.len() == super::kinds().count() { "everything".to_owned() } else { kinds.join(", ") };
             @if let Some(why) = why {
+                // The remedy is a CRD or a role, which needs the exact kinds.
+                @let kinds = if kinds.len() == super::kinds().count() { "everything".to_owned() } else { kinds.join(", ") };
                 p.note.failed role="status" { b { "Missing or out of date: " (kinds) ". " } "Cause: " (text(&why)) "." }
             } @else {
-                p.note.updating role="status" { "Still loading: " (kinds) "." }
+                p.note.updating role="status" { "Still loading: " (in_words(&kinds)) "." }
             }
         }
         @if !hidden.is_empty() {
-            @let kinds = if hidden.len() == super::kinds().count() { "everything".to_owned() } else { hidden.join(", ") };
-            p.note.idle role="status" { b { "Not shown: " (kinds) ". " } "You may not list them in any namespace with objects." }
+            p.note.idle role="status" { b { "Not shown: " (in_words(&hidden)) ". " } "You may not list them in any namespace with objects." }
         }
         @for warning in snapshot.warnings().into_iter().chain(unreadable) {
             p.note.failed role="status" { b { "Warning: " } (text(&warning)) }
@@ -125,6 +123,14 @@ fn notes(filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
             p.note.failed role="status" { b { "This filter was not understood, and has no effect: " } (text(problem)) }
         }
     }
+}
+
+/// Lists `kinds`. The kinds that the controller derives from a Release share one name, because most users never write them.
+fn in_words(kinds: &[&str]) -> String {
+    let is_derived = |kind: &&str| ["Profile", "ReleaseBinding", "RenderTask"].contains(kind);
+    let mut words: Vec<_> = kinds.iter().copied().filter(|it| !is_derived(it)).collect();
+    words.extend(kinds.iter().any(is_derived).then_some("details of deliveries"));
+    if kinds.len() == super::kinds().count() { "everything".to_owned() } else { words.join(", ") }
 }
 
 /// Returns a text without the kind, so that kinds with the same problem share a note.
@@ -272,7 +278,7 @@ pub(super) fn some_targets<'a>(
     }
 }
 
-/// The installed version with its state. The word is only left to screen readers if all is well.
+/// The version in the last report, with the state. The word is only left to screen readers if all is well.
 pub(super) fn cell(cell: &Cell) -> Markup {
     html! {
         span class={ "state " (slug(cell.phase)) } {
@@ -305,6 +311,7 @@ pub(super) fn legend(counts: impl IntoIterator<Item = (Phase, &'static str, usiz
 
 /// A cause with its message, what to do, a command to copy, and the page of the manual.
 pub(super) fn cause(snapshot: &Snapshot, explanation: &Explanation, message: &str, now: Timestamp) -> Markup {
+    let explanation = &explanation.as_written(&snapshot.cache);
     let Advice { fix, command, docs } = advice::in_cache(&snapshot.cache, explanation);
     let (first, subject) = (explanation.path[0].object.to_string(), explanation.subject());
     html! {
@@ -323,7 +330,7 @@ pub(super) fn cause(snapshot: &Snapshot, explanation: &Explanation, message: &st
 /// A link to the section of the manual that the `command` of an advice prints.
 pub(super) fn manual(command: &str) -> Markup {
     let address = command.trim_start_matches(advice::DOCS);
-    html! { a href={ "/docs/" (address.replace('#', "/")) } { (address) } }
+    html! { a href={ "/docs/" (address) } { (address) } }
 }
 
 pub(super) fn pager(filter: &Filter, (page, pages): (usize, usize)) -> Markup {
@@ -349,7 +356,7 @@ pub(super) fn field(
     html! {
         label {
             (label)
-            input type="search" name=(name) value=[filter.get(name)] placeholder=(hint) list={ "of-" (name) } autocomplete="off";
+            input type="search" name=(name) value=[filter.typed.get(name)] placeholder=(hint) list={ "of-" (name) } autocomplete="off";
             datalist id={ "of-" (name) } { @for option in options.into_iter().take(100) { option value=(option) {} } }
         }
     }
@@ -357,6 +364,17 @@ pub(super) fn field(
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn a_note_names_no_kind_that_the_controller_derives() {
+        for (kinds, expected) in [
+            (vec!["Target", "Release"], "Target, Release"),
+            (vec!["Profile", "Target", "ReleaseBinding", "RenderTask"], "Target, details of deliveries"),
+            (crate::kinds().collect(), "everything"),
+        ] {
+            assert_eq!(super::in_words(&kinds), expected);
+        }
+    }
+
     #[test]
     fn a_message_gets_code_and_relative_times_but_no_other_markup() {
         let time = |at: &str, phrase: &str| format!(r#"<time datetime="{at}" title="{at}">{phrase}</time>"#);

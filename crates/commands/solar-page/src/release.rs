@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use maud::{Markup, html};
 use solar_api::conditions::{self, rolled_out};
-use solar_api::{RolloutPhase, StageStatus};
+use solar_api::{RolloutPhase, StageStatus, WorkloadCounts};
 use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
@@ -17,8 +17,9 @@ use solar_core::store::table::IndexKey;
 use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::Counts;
 use solar_explain::grid::{ACCEPTED, Cell, Grid};
+use solar_explain::lines::{self, Line};
 use solar_explain::phase::Phase;
-use solar_explain::standing::sees_all;
+use solar_explain::standing::{Standing, sees_all};
 use solar_explain::{Explanation, Object, Snapshot};
 use solar_rollout::Order;
 use solar_terminal::program::as_typed;
@@ -57,9 +58,20 @@ fn phase_of(rollout: &Condition) -> Phase {
 
 /// What a rollout waits for, and a bar for each stage. If that `is_told` elsewhere on the page, one word is enough.
 pub(super) fn progress(release: &CachedRelease, is_told: bool, now: Timestamp) -> Markup {
-    let stages = release.status.get().rollout.map(|it| it.stages).unwrap_or_default();
+    let status = release.status.get();
+    let stages = status.rollout.map(|it| it.stages).unwrap_or_default();
+    // A rollout can end without some Targets, such as silent ones after an undo.
+    let has_rest = |it: &WorkloadCounts| {
+        WorkloadState::present(*it).any(|(state, _)| state < WorkloadState::NotConfirmed)
+    };
+    let workloads = status.summary.and_then(|it| it.workloads).filter(has_rest);
     html! {
-        @if let Some(rollout) = rollout(release).filter(|it| is_told && (phase_of(it).is_broken() || phase_of(it) == Phase::Idle)) {
+        @if release.is_paused() && rollout(release).is_none_or(|it| it.reason != rolled_out::PAUSED) {
+            p { b { (badge(Phase::Idle, rolled_out::PAUSED)) } br; "The next change waits until the rollout is resumed." }
+        }
+        @if let Some((rollout, workloads)) = rollout(release).filter(|it| it.status == "True").zip(workloads) {
+            p { b { (legend(workloads)) } br; (parts::prose(&rollout.message, now)) }
+        } @else if let Some(rollout) = rollout(release).filter(|it| is_told && (phase_of(it).is_broken() || phase_of(it) == Phase::Idle)) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } }
         } @else if let Some(rollout) = rollout(release) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (parts::prose(&rollout.message, now)) }
@@ -85,54 +97,54 @@ pub(super) fn stage(stage: &StageStatus) -> Markup {
     html! { b { (text(name)) } (parts::bar(&counts, count(total))) span { (grouped(count(done))) " of " (grouped(count(total))) " done " @if let Some(it) = unchanged { "(" (grouped(count(it))) " unchanged) " } (legend) } }
 }
 
-/// The numbers of `cells` by the states of their workloads, the best first.
-fn legend(cells: &Tally) -> Markup {
-    let words = |state: Option<WorkloadState>| state.map_or("other", WorkloadState::in_words);
-    parts::legend(cells.iter().rev().map(|((state, phase), count)| (*phase, words(*state), *count)))
+/// The numbers of workloads by their states, the best first.
+fn legend(workloads: WorkloadCounts) -> Markup {
+    let states = WorkloadState::present(workloads).rev();
+    parts::legend(states.map(|(it, count)| (Standing::Worst(it).phase(), it.in_words(), count)))
 }
 
-/// The number of cells for each state and color.
-type Tally = BTreeMap<(Option<WorkloadState>, Phase), usize>;
-
-pub(super) fn list(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: Timestamp) -> Page {
-    let releases = snapshot.cache.releases.iter().filter(|it| {
-        filter.get("name").is_none_or(|name| it.meta.name.to_string().contains(&name.to_lowercase()))
-    });
-    let mut releases: Vec<_> = releases.collect();
-    releases.sort_by_cached_key(|it| (!is_rolling(it), it.meta.name.clone()));
-    let (page, title) = (filter.page(releases.len(), ROWS), counted(releases.len(), "Release"));
-    let shown: Vec<_> = releases.into_iter().skip((page.0 - 1) * ROWS).take(ROWS).collect();
-    let grid = Grid::new(snapshot, now);
-    let mut by_release: BTreeMap<_, _> =
-        shown.iter().map(|it| (&it.meta.name, (Counts::default(), Tally::new()))).collect();
-    for target in snapshot.cache.targets.names() {
-        for (release, cell) in &memo.row(&grid, target).0 {
-            if let Some((counts, tally)) = by_release.get_mut(release) {
-                counts.add(cell.phase);
-                *tally.entry((cell.state, cell.phase)).or_default() += 1;
-            }
-        }
-    }
+pub(super) fn list(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page {
+    let mut lines = lines::all(snapshot, now);
+    lines.retain(|it| filter.get("name").is_none_or(|name| it.release.contains(&name.to_lowercase())));
+    let (page, title) = (filter.page(lines.len(), ROWS), counted(lines.len(), "Release"));
     let body = html! {
-        (parts::headline(Phase::Idle, &title, html! { "Open rollouts come first." }))
+        (parts::headline(Phase::Idle, &title, html! { "The worst come first." }))
         form role="search" { (field(filter, "name", "Name", "contains", [])) button { "Apply" } }
-        div.table { table.wide.groups {
-            thead { tr { th { "Release" } th { "Wants" } th colspan="2" { "Targets" } th { "Rollout" } } }
-            tbody { @for release in &shown {
-                @let name = &release.meta.name;
-                @let (counts, tally) = &by_release[name];
-                tr {
-                    th scope="row" { (link("releases", name)) }
-                    td { (text(grid.wanted(name).unwrap_or("unknown"))) }
-                    td { (parts::bar(counts, counts.total())) }
-                    td { @if counts.total() == 0 { span.soft { "none" } } (legend(tally)) }
-                    td { @if let Some(it) = rollout(release) { (badge(phase_of(&it), &it.reason)) } }
-                }
-            } }
-        } }
+        (table(snapshot, lines.into_iter().skip((page.0 - 1) * ROWS).take(ROWS)))
         (parts::pager(filter, page))
     };
     Page::new("Releases", body)
+}
+
+/// The table of Releases that `status` prints.
+pub(super) fn table(snapshot: &Snapshot, lines: impl Iterator<Item = Line>) -> Markup {
+    html! { div.table { table.wide.groups {
+        thead { tr { th { "Release" } th { "Wants" } th colspan="2" { "Targets" } th { "Reason" } } }
+        tbody { @for line in lines { (row(snapshot, &line)) } }
+    } } }
+}
+
+fn row(snapshot: &Snapshot, line: &Line) -> Markup {
+    let (name, mut counts) = (target_name(&line.release, ""), Counts::default());
+    for (state, count) in line.workloads.into_iter().flat_map(WorkloadState::present) {
+        counts[Standing::Worst(state).phase()] += count;
+    }
+    let conditions = snapshot.cache.releases.get(&name).into_iter().flat_map(|it| it.status.get().conditions);
+    let phase =
+        conditions.filter(|it| line.reason.as_ref() == Some(&it.reason)).map(|it| phase_of(&it)).min();
+    html! { tr {
+        th scope="row" { (link("releases", &name)) }
+        td data-label="Wants" { (text(line.wants.as_deref().unwrap_or("unknown"))) }
+        td { (parts::bar(&counts, counts.total())) }
+        td { @if counts.total() == 0 { span.soft { (line.counts()) } } (legend(line.workloads.unwrap_or_default())) }
+        td { @if let Some(reason) = &line.reason { (badge(phase.unwrap_or_default().min(Phase::Idle), reason)) } }
+    } }
+}
+
+/// A link to the `count` Targets of `release` on the first page.
+fn in_fleet(release: &ObjectName, count: usize) -> Markup {
+    let query = Filter::default().link("release", &release.to_string());
+    html! { @if count > 0 { a href={ "/" (query) } { "Show " (counted(count, "Target")) " in the fleet" } } }
 }
 
 pub(super) fn page(
@@ -146,26 +158,28 @@ pub(super) fn page(
 ) -> Page {
     let title = format!("Release {name}");
     let problem = snapshot.explain(&Object::new("Release", name)).filter(Explanation::is_broken);
-    let Some(release) = snapshot.cache.releases.get(name) else {
-        return Page::missing(
-            &title,
-            problem.as_ref().map_or("It does not exist, or you may not see it.", |it| &it.message),
-        );
-    };
     let grid = Grid::new(snapshot, now);
+    let Some(release) = snapshot.cache.releases.get(name) else {
+        let why = problem.as_ref().map_or("It does not exist, or you may not see it.", |it| &it.message);
+        let page = Page::missing(&title, why);
+        // A deleted Release can still run.
+        return Page {
+            body: html! { (page.body) p { (in_fleet(name, grid.targets_of(name).len())) } },
+            ..page
+        };
+    };
     let rows: Vec<_> = grid.targets_of(name).into_iter().map(|it| (it, memo.row(&grid, it))).collect();
-    let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(name.clone()));
-    let unseen = bindings.filter(|it| !snapshot.shows("Target", Some(&it.target.namespace)));
-    let unseen: Vec<_> = unseen.map(|it| (&it.target, Cell::of_binding(it))).collect();
+    let mut unseen = Cell::published(&snapshot.cache, name);
+    unseen.retain(|target, _| !snapshot.shows("Target", Some(&target.namespace)));
     let cells = rows.iter().filter_map(|(it, row)| Some((*it, row.get(name)?)));
     let cells: BTreeMap<_, _> = cells.chain(unseen.iter().map(|(it, cell)| (*it, cell))).collect();
     let mut versions: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
     for (target, cell) in &cells {
         versions.entry((cell.phase, cell.label(), cell.version.as_deref())).or_default().push(target);
     }
-    let mut tally = Tally::new();
-    for cell in cells.values() {
-        *tally.entry((cell.state, cell.phase)).or_default() += 1;
+    let mut counts = WorkloadCounts::default();
+    for state in cells.values().filter_map(|it| it.state) {
+        *state.in_counts(&mut counts) += 1;
     }
     let phases = versions.keys().map(|(phase, ..)| *phase).chain(rollout(release).as_ref().map(phase_of));
     let phase = phases.chain(problem.as_ref().map(|_| Phase::Failed)).min().unwrap_or(Phase::Idle);
@@ -201,12 +215,12 @@ pub(super) fn page(
         h2 { "What runs where" }
         // The status also counts the Targets that the reader does not see.
         @if let Some(it) = condition::find(&release.status.get().conditions, conditions::installed::TYPE).filter(|_| !sees_all(snapshot)) { p { (parts::prose(&it.message, now)) } }
-        p.names { (legend(&tally)) a href={ "/" (Filter::default().link("release", &name.to_string())) } { "Show " (counted(cells.len(), "Target")) " in the fleet" } }
+        p.names { (legend(counts)) (in_fleet(name, cells.len())) }
         div.table { table.wide {
-            thead { tr { th { "Installed version" } th { "State" } th { "Count" } th { "Targets" } } }
+            thead { tr { th { "Runs" } th { "State" } th { "Count" } th { "Targets" } } }
             tbody { @for ((phase, word, version), targets) in versions.iter().take(VERSIONS) {
                 tr {
-                    th scope="row" { (text(version.unwrap_or(if unseen.iter().any(|(it, _)| targets.contains(it)) { "not shown" } else { "not reported" }))) } td { (badge(*phase, word)) } td { (grouped(targets.len())) }
+                    th scope="row" { (text(version.unwrap_or(if unseen.iter().any(|(it, _)| targets.contains(it)) { "not shown" } else { "not reported" }))) } td { (badge(*phase, word)) } td data-label="Targets" { (grouped(targets.len())) }
                     td {
                         (parts::some_targets(targets.iter().copied(), targets.len(), TARGETS))
                         @if let Some(message) = targets.iter().take(ROWS).find_map(|it| cells[it].message.as_ref()) { small { (text(message)) } }
@@ -244,7 +258,8 @@ fn selection(selector: &LabelSelector) -> String {
     if parts.is_empty() { "all Targets".to_owned() } else { parts.join(", ") }
 }
 
-/// Each Target with its stage and its revision, the worst first. That includes lost Targets that the rollout still waits for.
+/// Each Target with its stage, the revision that it was given, and its last report, the worst first. That includes lost Targets that
+/// the rollout still waits for.
 fn targets(
     snapshot: &Snapshot,
     release: &CachedRelease,
@@ -278,14 +293,14 @@ fn targets(
     html! {
         h2 #targets { "Targets" }
         div.table { table.wide {
-            thead { tr { th { "Target" } th { "Stage" } th { "Revision" } th colspan="2" { "State" } } }
+            thead { tr { th { "Target" } th { "Stage" } th { "Given" } th colspan="2" { "Runs, as last reported" } } }
             tbody { @for (target, cell) in rows.iter().skip((page.0 - 1) * ROWS).take(ROWS) {
                 @let revision = installed(&snapshot.cache, name, target).and_then(|it| it.revision.as_deref()).map(|it| id_in(&it.name));
                 tr {
                     th scope="row" { (link("targets", target)) }
-                    td { @if let Some(it) = snapshot.cache.targets.get(target) { (text(stages.name(stages.of(&it.labels)))) } }
-                    td { @if let Some(id) = revision { code { (text(id)) } " " (revisions::role(state, id)) } }
-                    td { (parts::cell(cell)) }
+                    td data-label="Stage" { @if let Some(it) = snapshot.cache.targets.get(target) { (text(stages.name(stages.of(&it.labels)))) } }
+                    td data-label="Given" { @if let Some(id) = revision { code { (text(id)) } " " (revisions::role(state, id)) } }
+                    td data-label="Runs" { (parts::cell(cell)) }
                     td {
                         @if is_skipped(target) {
                             span.soft { "skipped" }

@@ -64,16 +64,17 @@ impl Contents {
             .revisions
             .get(&rollout::name(name, to))
             .and_then(|it| it.change_cause.clone());
-        let commits = rollout.as_ref().map_or_else(Vec::new, |own| {
+        let commits = rollout.as_ref().map_or_else(Commits::default, |own| {
             let snapshot = source.snapshot();
             let all: Vec<_> =
                 snapshot.cache.revisions.by(&IndexKey::Release(name.clone())).map(|it| &**it).collect();
-            Commits::of(&all, own, [from, to]).lines()
+            Commits::of(&all, own, [from, to])
         });
+        let lines = commits.lines();
         html! {
             h2 #changes { "What changes" }
             p { "From " code { (text(from)) } " to " code { (text(to)) } @if let Some(cause) = cause { ": " (text(&cause)) } }
-            @if !commits.is_empty() { p { "Commits, the newest first:" } ul { @for line in &commits { li { (line) } } } }
+            @if !lines.is_empty() { p { (commits.heading()) } ul { @for line in &lines { li { (line) } } } }
             @match &contents {
                 [Ok(old), Ok(new)] => (differences(diff::differences(Some(old), new), grade)),
                 [Err(why), _] | [_, Err(why)] => p.note.failed { (text(why)) },
@@ -129,7 +130,7 @@ fn table(rows: &[&Difference], shows: fn(&Difference) -> bool) -> Markup {
                         td { @if let Some(old) = &it.before { del { (value(old)) } } }
                         td { @if let Some(new) = &it.after { ins { (value(new)) } } }
                     } @else {
-                        td.soft colspan="2" { @if it.before.is_none() { "added" } @else if it.after.is_none() { "removed" } @else { "changed" } }
+                        @for side in [&it.before, &it.after] { td.soft { @if side.is_some() { "hidden value" } } }
                     }
                 }
             } }
@@ -138,14 +139,13 @@ fn table(rows: &[&Difference], shows: fn(&Difference) -> bool) -> Markup {
     }
 }
 
-/// A revision with its role.
+/// The role of a revision. None is green, because only a report shows that a revision works.
 pub(super) fn role(state: &RolloutStatus, id: &str) -> Markup {
     let role = Role::of(state, id);
     let phase = match role {
-        Role::Stable => Phase::Ready,
         Role::Withdrawn => Phase::Failed,
         Role::New => Phase::Updating,
-        Role::Previous | Role::Earlier => Phase::Idle,
+        Role::Stable | Role::Previous | Role::Earlier => Phase::Idle,
     };
     badge(phase, &format!("{role:?}"))
 }
@@ -179,5 +179,25 @@ pub(super) fn list(
                 }
             } }
         } }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hidden_value_stands_in_the_columns_that_have_one() {
+        let (hidden, empty) = (r#"<td class="soft">hidden value</td>"#, r#"<td class="soft"></td>"#);
+        for (before, after, expected) in [
+            (None, Some("s3cret"), [empty, hidden]),
+            (Some("s3cret"), None, [hidden, empty]),
+            (Some("s3cret"), Some("other"), [hidden, hidden]),
+        ] {
+            let [before, after] = [before, after].map(|it| it.map(str::to_owned));
+            let difference = Difference { path: "values.key".to_owned(), before, after };
+            let html = table(&[&difference], |_| false).into_string();
+            assert!(html.contains(&expected.concat()) && !html.contains("s3cret"), "{html}");
+        }
     }
 }

@@ -38,8 +38,8 @@ pub enum Audience {
     Team(Box<Readers>),
 }
 
-/// Returns the text of `PAGE` or `PAGE#SECTION` of the manual, or why there is none.
-pub type Manual = fn(&str) -> Result<String, String>;
+/// Returns the title and the HTML of the page `name` of the manual, whose links begin with `path`. The HTML is not escaped again.
+pub type Manual = fn(path: &str, name: &str) -> Option<(String, String)>;
 
 struct Site {
     source: Arc<Source>,
@@ -158,6 +158,10 @@ impl Site {
                     ),
                 }
             }
+            (Route::Activity, &Method::GET) => {
+                html(&activity::page(&reader, &Filter::of(&head.uri), now).await)
+            }
+            (Route::Manual(name), &Method::GET) => html(&Page::of_manual((self.manual)("/docs", name))),
             (_, &Method::GET) => match path {
                 "/style.css" => response(
                     StatusCode::OK,
@@ -168,10 +172,6 @@ impl Site {
                     response(StatusCode::OK, "text/javascript; charset=utf-8", include_str!("live.js"))
                 }
                 "/icon.svg" => response(StatusCode::OK, "image/svg+xml", include_str!("icon.svg")),
-                "/activity" => html(&activity::page(&reader, &Filter::of(&head.uri), now).await),
-                _ if let Some(address) = path.strip_prefix("/docs/") => {
-                    html(&Page::of_manual((self.manual)(&address.replacen('/', "#", 1))))
-                }
                 _ => {
                     let checks = match &route {
                         Route::Release(name) => checks::recordable(&reader, name).await,

@@ -18,7 +18,13 @@ fn phase(finding: &ObjectFinding) -> Phase {
     finding.phase.min(Phase::Idle)
 }
 
-pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Timestamp) -> Page {
+pub(super) fn page(
+    snapshot: &Snapshot,
+    name: &ObjectName,
+    tree: &Tree,
+    filter: &Filter,
+    now: Timestamp,
+) -> Page {
     let (title, state, target) =
         (format!("Target {name}"), snapshot.shown_state(name), snapshot.cache.targets.get(name));
     let report = target.and_then(|target| snapshot.cache.reports.get(name)?.of_target(target).ok());
@@ -47,10 +53,12 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
         div { @if let Some((explanation, _, finding)) = tree.cause() { (parts::cause(snapshot, explanation, &finding.message, now)) } }
         h2 { "Workloads" }
         (workloads(&picture.cells))
-        // The cause and the workloads are above, so only a reader who looks for a RenderTask needs the tree.
-        details {
-            summary { h2 { "From the bindings to the workloads" } }
+        // The tree names the objects that the controller derives, so a reader has to ask for it.
+        @if filter.get("trace").is_some() {
+            h2 #trace { "Trace" }
             div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (picture.branch(&tree.root)) } }
+        } @else {
+            p { a href="?trace=true#trace" { "Trace the delivery" } }
         }
     };
     Page::new(title, body)
@@ -63,7 +71,7 @@ fn workloads(cells: &Row) -> Markup {
     html! {
         @if cells.is_empty() { p.soft { "No Release that you may see is bound to it." } } @else {
             div.table { table.wide {
-                thead { tr { th { "Release" } th { "State" } } }
+                thead { tr { th { "Release" } th { "Runs" } } }
                 tbody { @for (release, cell) in cells {
                     tr {
                         th scope="row" { (parts::link("releases", release)) }

@@ -3,13 +3,14 @@
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use maud::{Markup, html};
-use solar_api::{RolloutPhase, RolloutStatus, StagePhase};
+use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord};
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, Stages};
 use solar_explain::Snapshot;
 use solar_explain::phase::Phase;
 
 use super::parts::{self, badge, text};
+use super::revisions;
 
 /// The most skips that are listed.
 const SKIPS: usize = 20;
@@ -32,11 +33,11 @@ pub(super) fn of(
     html! {
         h2 { "Timeline" }
         ol.timeline {
-            li { code { (text(&state.revision)) } (event("made", None, made.as_ref())) }
+            li { code { (text(&state.revision)) } (revisions::role(state, &state.revision)) (event("made", None, made.as_ref())) }
             @for name in stages.names() {
                 @let record = state.records.iter().find(|it| it.name == name).cloned().unwrap_or_default();
                 @let approval = approvals().find(|it| it.stage == name);
-                @let (phase, word) = progress(state, name, record.phase);
+                @let (phase, word) = progress(state, name, &record);
                 @if state.phase == RolloutPhase::Staged || approval.is_some() {
                     li {
                         b { (text(name)) } (badge(phase, word))
@@ -46,18 +47,20 @@ pub(super) fn of(
                     }
                 }
             }
-            @if state.phase == RolloutPhase::Complete { li { (badge(Phase::Ready, "Complete")) } }
             @for it in skips.iter().take(SKIPS) { li { b { (text(&it.target)) } (event("skipped", it.by.as_deref(), it.time.as_ref())) } }
             @if skips.len() > SKIPS { li.soft { "And " (skips.len() - SKIPS) " more skips" } }
         }
     }
 }
 
-/// Returns how far the stage `name` has come. `phase` is that of its record.
-fn progress(state: &RolloutStatus, name: &str, phase: StagePhase) -> (Phase, &'static str) {
+/// Returns how far the stage `name` has come.
+fn progress(state: &RolloutStatus, name: &str, record: &StageRecord) -> (Phase, &'static str) {
     let has_failures = state.stages.iter().any(|it| it.name == name && it.failed > 0);
-    match phase {
+    let is_withdrawn = rollout::withdrawal(state, &state.revision).is_some();
+    match record.phase {
         _ if state.phase != RolloutPhase::Staged => (Phase::Idle, "Over"),
+        // A withdrawal resets the phase of each stage, and leaves its times.
+        _ if is_withdrawn && record.start_time.is_some() => (Phase::Idle, "Taken back"),
         _ if state.awaits_approval.as_deref() == Some(name) => (Phase::Silent, "Waits for approval"),
         StagePhase::Started | StagePhase::Passed if has_failures => (Phase::Failed, "Has failures"),
         StagePhase::Passed => (Phase::Ready, "Passed"),
@@ -84,7 +87,20 @@ mod tests {
             ("c", StagePhase::Started, "Running"),
             ("c", StagePhase::Waiting, "Not started"),
         ] {
-            assert_eq!(progress(&state, name, phase).1, expected);
+            assert_eq!(progress(&state, name, &StageRecord { phase, ..StageRecord::default() }).1, expected);
+        }
+    }
+
+    #[test]
+    fn a_withdrawn_revision_is_taken_back_from_the_stages_that_it_has_started() {
+        let state = RolloutStatus { withdrawn: vec![solar_api::Withdrawal::default()], ..Default::default() };
+        for (start_time, expected) in
+            [(Some(Time(Timestamp::UNIX_EPOCH)), "Taken back"), (None, "Not started")]
+        {
+            assert_eq!(
+                progress(&state, "a", &StageRecord { start_time, ..StageRecord::default() }).1,
+                expected
+            );
         }
     }
 }

@@ -45,7 +45,7 @@ impl Explanation {
     }
 
     /// Returns it with the objects that the user wrote in the place of those that the controller has created for them.
-    pub(crate) fn as_written(&self, cache: &Cache) -> Self {
+    pub fn as_written(&self, cache: &Cache) -> Self {
         let mut written = self.clone();
         // These two can only be ended on the object itself.
         if !matches!(self.cause, Cause::Finalizer(_) | Cause::StatusNotWritten(_)) {

@@ -78,7 +78,7 @@ fn rank(release: &api::Release) -> u32 {
 
 impl CachedRelease {
     /// Returns whether its next change would wait for `rollout resume`.
-    pub(super) fn is_paused(&self) -> bool {
+    pub fn is_paused(&self) -> bool {
         self.rollout.as_ref().is_some_and(|rollout| rollout.stages.as_ref().is_ok_and(|it| it.is_paused))
     }
 
