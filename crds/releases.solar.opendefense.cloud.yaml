@@ -1069,7 +1069,7 @@ spec:
             properties:
               announced:
                 description: >-
-                  Hashes of the current revision's approvals and skips, and the last milestones
+                  Hashes of a pause and of the approvals and the skips, and the last milestones
                   as JSON, which have all been announced.
                 items:
                   type: string

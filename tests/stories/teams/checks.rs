@@ -289,7 +289,7 @@ fn without_the_crd_only_a_stage_with_checks_waits_and_says_why() {
 }
 
 #[test]
-fn each_approval_skip_and_undo_has_one_event_even_after_a_restart() {
+fn each_approval_skip_pause_and_undo_has_one_event_even_after_a_restart() {
     on_paused_time(|| async {
         let mut sim = platform(Value::Null);
         let mut spec = stages(&["smoke"]);
@@ -298,10 +298,13 @@ fn each_approval_skip_and_undo_has_one_event_even_after_a_restart() {
         change(&sim, 2).await;
         command(&sim, "approve bakery/cake").await.unwrap();
         command(&sim, "skip bakery/cake fleet/prod").await.unwrap();
+        command(&sim, "pause bakery/cake").await.unwrap();
         kill_and_start(&mut sim, "controller", "second", options());
         pass(A_WHILE).await;
         command(&sim, "undo bakery/cake").await.unwrap();
-        assert_eq!(["StageApproved", "TargetSkipped", "RolloutUndone"].map(|it| events(&sim, it)), [1; 3]);
+        command(&sim, "resume bakery/cake").await.unwrap();
+        let reasons = ["StageApproved", "TargetSkipped", "RolloutPaused", "RolloutUndone", "RolloutResumed"];
+        assert_eq!(reasons.map(|it| events(&sim, it)), [1; 5]);
     });
 }
 
