@@ -614,7 +614,7 @@ fn releases_rendered_pending_says_the_same_before_and_after_the_task_exists() {
 fn releases_rendered_pending_says_why_an_earlier_chart_is_not_deleted() {
     let mut model = Model::scene();
     let artifact = bound_artifacts(&model.plan(BERLIN))[0].clone();
-    model.terminating.insert(artifact);
+    model.terminating.insert(artifact.clone());
     model.pass(BERLIN);
     assert_eq!(
         model.message(BERLIN, "ReleasesRendered"),

@@ -33,13 +33,13 @@ impl Judge<'_> {
         let is_first = !self.was_available;
         let serving = self.outdated.iter().filter(|(_, it)| it.is_ready && it.place == Place::OnNode).count();
         // The number of available Pods includes the old ones, so it would look as if nothing were wrong.
-        let finding = |kind, since, cause: String| match serving {
-            0 => case.finding(kind, since, &cause),
-            _ => {
-                let (id, old) = (&case.id, counted(serving, "old Pod"));
-                let message = format!("{id} still serves with {old}. In the new revision, {cause}");
-                HealthFinding { kind, since, message }
+        let finding = |kind, since, cause: String| {
+            if serving == 0 {
+                return case.finding(kind, since, &cause);
             }
+            let (id, old) = (&case.id, counted(serving, "old Pod"));
+            let message = format!("{id} still serves with {old}. In the new revision, {cause}");
+            HealthFinding { kind, since, message }
         };
         match pod.place {
             Place::Unschedulable if is_first => {
