@@ -24,6 +24,8 @@ use tracing_subscriber::{EnvFilter, Layer as _};
 use self::traces::BoxedLayer;
 use crate::adapters::traces::TRACES_ONLY;
 
+/// The target of the audit log's lines.
+pub(crate) const AUDIT: &str = "solar_controller::audit";
 /// Disables kube's log lines about responses, whatever `SOLAR_LOG` says.
 const KUBE_ANSWERS: &str = "kube_client::client=off";
 /// The crates of this project. They log no secrets at any level.
@@ -73,9 +75,10 @@ fn log_layer(filter: EnvFilter, format: LogFormat) -> BoxedLayer {
     // Without the hint, every disabled line would be checked.
     let discreet =
         filter_fn(|line| may_be_logged(line.target(), *line.level())).with_max_level_hint(LevelFilter::TRACE);
-    let lines = tracing_subscriber::fmt::layer()
-        .log_internal_errors(true)
-        .with_writer(std::io::stderr.and(|| &recent::RECENT_LINES));
+    // One rollout would push all other lines out of a debug bundle.
+    let recent = (|| &recent::RECENT_LINES).with_filter(|line| line.target() != AUDIT);
+    let lines =
+        tracing_subscriber::fmt::layer().log_internal_errors(true).with_writer(std::io::stderr.and(recent));
     let lines = match format {
         LogFormat::Text => lines
             .with_ansi(std::io::stderr().is_terminal())

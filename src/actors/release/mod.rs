@@ -22,6 +22,7 @@ use solar_core::store::table::IndexKey;
 use solar_core::targets::TARGET;
 
 use super::shared::app::App;
+use super::shared::audit;
 use super::shared::error::{ReconcileError, or_keep};
 use super::shared::explain::{Explain, status_change};
 use super::shared::finalizers::remove_own;
@@ -165,13 +166,16 @@ fn pace(ctx: &Context<ReleaseKind>, stored: &CachedRelease, plan: &mut Plan) {
     ctx.memory().core.turn.pace(plan, &stored.status.get(), now, take);
 }
 
-/// Writes the annotation with the state of the rollout, the status, and the events.
+/// Writes the audit log, the annotation with the state of the rollout, the status, and the events.
 async fn record(
     ctx: &Context<ReleaseKind>,
     mut release: Arc<CachedRelease>,
     plan: &Plan,
 ) -> Result<(), ReconcileError> {
     let app = &ctx.app;
+    // A write that has failed is planned again, with the same lines.
+    let logged = std::mem::replace(&mut ctx.memory().core.logged, plan.audit.clone());
+    audit::log(app, plan.audit.iter().filter(|it| !logged.contains(it)));
     if plan.cursor_copy.as_deref() != release.cursor_copy.as_deref() {
         let change = json!({ "metadata": { "annotations": { ROLLOUT_ANNOTATION: plan.cursor_copy } } });
         release =

@@ -2,6 +2,7 @@
 
 pub mod access;
 pub mod app;
+pub(super) mod audit;
 pub(super) mod bootstrap_history;
 mod bootstrap_tags;
 pub mod error;

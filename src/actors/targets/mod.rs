@@ -36,7 +36,7 @@ use super::shared::error::ReconcileError;
 use super::shared::failures::log_change;
 use super::shared::finalizers::{ensure, protect, remove_own};
 use super::shared::pending_writes::{self, ObjectMemory};
-use super::shared::{bootstrap_history, signing, unreadable};
+use super::shared::{audit, bootstrap_history, signing, unreadable};
 use super::watch::barrier;
 use crate::adapters::kubernetes::{ApiError, Expect, Regarding};
 use crate::messages::release::ReleaseMessage;
@@ -69,7 +69,10 @@ impl Reconciler for TargetKind {
             while ctx.next_message().is_some() {}
             return Ok(Action::await_change());
         }
-        let Some(target) = current(ctx) else { return Ok(Action::await_change()) };
+        let Some(target) = current(ctx) else {
+            ctx.app.logged.remove(&ctx.key.object);
+            return Ok(Action::await_change());
+        };
         store_lookup_result(ctx, &target);
         let mut plan = answered_plan(ctx, &target).await?;
         let published = publish_certificates(&ctx.app, &target, &mut plan).await;
@@ -202,7 +205,17 @@ fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> Result<TargetPlan, 
         }
     }
     let room = if ctx.has_room() { Room::Free } else { Room::Taken };
-    state.plan(&cache, target, &ctx.app.options.target, room, now, wall)
+    let plan = state.plan(&cache, target, &ctx.app.options.target, room, now, wall)?;
+    if cache.reports.get(&target.meta.name).is_some() {
+        let news = ctx.app.logged.entry(target.meta.name.clone()).or_default().news(
+            &cache,
+            target,
+            &plan.deliveries,
+        );
+        drop(cache);
+        audit::log(&ctx.app, &news);
+    }
+    Ok(plan)
 }
 
 /// If a quota is the `cause` of a refusal, the objects that other Targets have yet to delete take up its room.
@@ -368,6 +381,8 @@ async fn perform(
         }
         TargetStep::DeleteTask { name, uid } => return delete_task(ctx, name, uid).await,
         TargetStep::ForgetConfirmations(keys) => {
+            let lines = solar_core::audit::of_confirmations(&ctx.app.cache.read(), target, keys);
+            audit::log(&ctx.app, &lines);
             let expect =
                 Expect { uid: &target.meta.uid, resource_version: Some(&target.meta.resource_version) };
             let annotations: BTreeMap<_, _> = keys.iter().map(|key| (key, serde_json::Value::Null)).collect();

@@ -198,11 +198,11 @@ async fn confirm_all(
     for (target, identity) in due.into_keys() {
         by_target.entry(target).or_default().push(identity);
     }
-    let count = by_target.len();
+    let (count, by) = (by_target.len(), solar_rollout::user(client).await.unwrap_or_default());
     for target in targets {
         let Some(identities) = by_target.remove(&target.meta.name) else { continue };
         if !args.dry_run {
-            confirm(client, target, &identities).await?;
+            confirm(client, target, &identities, &by).await?;
         }
         let workloads: Vec<_> = identities.iter().map(|it| describe(it)).collect();
         print(&escape::line(&format!("{}: {}", target.meta.name, workloads.join(", "))));
@@ -300,10 +300,16 @@ fn is_meant(held: &HeldRelease, is_named: bool) -> bool {
     }
 }
 
-async fn confirm(client: &Client, target: &CachedTarget, identities: &[String]) -> Result<(), String> {
+async fn confirm(
+    client: &Client,
+    target: &CachedTarget,
+    identities: &[String],
+    by: &str,
+) -> Result<(), String> {
     let (meta, version) = (&target.meta, target.status.get().bootstrap_version.max(0));
     let annotations = identities.iter().map(|identity| {
-        Confirmation { target: meta.uid.clone(), version, identity: identity.as_str().into() }.annotation()
+        Confirmation { target: meta.uid.clone(), version, identity: identity.as_str().into(), by: by.into() }
+            .annotation()
     });
     let annotations: BTreeMap<_, _> = annotations.collect();
     let patch = Patch::Merge(json!({ "metadata": { "uid": meta.uid, "annotations": annotations } }));

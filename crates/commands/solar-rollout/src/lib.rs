@@ -23,7 +23,7 @@ use solar_core::reporting::condition;
 use solar_core::rollout::{self, CachedRollout};
 use solar_fleet::{Namespaced, Problem, kind_name};
 
-pub use self::order::{Edit, Order, PAUSED_ANNOTATION};
+pub use self::order::{Edit, Order, PAUSED_ANNOTATION, user};
 pub use self::revisions::{Role, compared, stored};
 
 async fn get<K: Namespaced>(client: &Client, name: &ObjectName) -> Result<K, String> {

@@ -6,9 +6,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::api::{Api, Patch, PatchParams, PostParams};
 use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
-use solar_api::names::{APPLIED_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
+use solar_api::names::{APPLIED_ANNOTATION, ORDERED_BY_ANNOTATION};
 use solar_api::{Release, RolloutStatus, StageApproval};
 use solar_cluster::json_patch;
+use solar_core::audit::{self, OrderedBy};
 use solar_core::rollout::{self, Action, Request};
 use solar_fleet::Problem;
 
@@ -87,8 +88,13 @@ impl Edit {
     }
 }
 
+/// Returns the field that sets an annotation.
+fn annotation(key: &str, value: String) -> (String, Value) {
+    (format!("/metadata/annotations/{}", key.replace('/', "~1")), value.into())
+}
+
 /// Returns the name under which the API server knows `client`, if it tells that.
-pub(super) async fn user(client: &Client) -> Option<String> {
+pub async fn user(client: &Client) -> Option<String> {
     let review =
         Api::all(client.clone()).create(&PostParams::default(), &SelfSubjectReview::default()).await.ok()?;
     review.status?.user_info?.username
@@ -157,7 +163,24 @@ impl Subject<'_> {
             Order::Expedite { reason } => self.expedite(reason, time).await,
         }?;
         edit.effect.extend(self.left_behind(order, edit.destination.as_deref()).map(|it| format!(" {it}.")));
+        self.sign(order, &mut edit).await;
         Ok(edit)
+    }
+
+    /// Adds the user to an `edit` that has no field for its author.
+    async fn sign(&self, order: &Order, edit: &mut Edit) {
+        let order = match order {
+            _ if edit.fields.is_empty() => return,
+            Order::Pause => audit::Subject::Pause,
+            Order::Resume => audit::Subject::Resume,
+            Order::Undo { .. } | Order::UndoVersion => audit::Subject::Undo,
+            Order::Approve { .. } | Order::Skip { .. } | Order::Expedite { .. } => return,
+        };
+        let Some((by, generation)) = user(self.client).await.zip(self.release.metadata.generation) else {
+            return;
+        };
+        edit.fields
+            .push(annotation(ORDERED_BY_ANNOTATION, json!(OrderedBy { order, generation, by }).to_string()));
     }
 
     /// Returns a sentence about the suspended Targets that `order` does not reach. An undo returns to `destination`.
@@ -178,8 +201,16 @@ impl Subject<'_> {
             return Ok(());
         }
         let test = json!({ "op": "test", "path": "/metadata/generation", "value": self.release.metadata.generation });
-        let edits =
-            edit.fields.iter().map(|(path, value)| json!({ "op": "add", "path": path, "value": value }));
+        let annotations = self
+            .release
+            .metadata
+            .annotations
+            .is_none()
+            .then(|| ("/metadata/annotations".to_owned(), json!({})));
+        let edits = annotations
+            .iter()
+            .chain(&edit.fields)
+            .map(|(path, value)| json!({ "op": "add", "path": path, "value": value }));
         let patch: Patch<Value> = json_patch([test].into_iter().chain(edits).collect());
         let api = Api::<Release>::namespaced(self.client.clone(), &self.name.namespace);
         let params =
@@ -202,10 +233,7 @@ impl Subject<'_> {
     ) -> (&'static str, Value) {
         let (id, revision) = (self.release.resource_version().unwrap_or_default(), revision.to_owned());
         let request = json!(Request { id, revision, action, to: to.map(Into::into), versions }).to_string();
-        match self.release.metadata.annotations {
-            Some(_) => ("/metadata/annotations/solar.opendefense.cloud~1rollout-request", request.into()),
-            None => ("/metadata/annotations", json!({ ROLLOUT_REQUEST_ANNOTATION: request })),
-        }
+        ("/metadata/annotations/solar.opendefense.cloud~1rollout-request", request.into())
     }
 
     fn pause(&self) -> Edit {
@@ -214,8 +242,7 @@ impl Subject<'_> {
             && self.release.annotations().contains_key(APPLIED_ANNOTATION);
         let effect = format!("The rollout of Release {} is paused.", self.name);
         let mut edit = Edit::new([("/spec/rollout/paused", true.into())], effect);
-        let mark = format!("/metadata/annotations/{}", PAUSED_ANNOTATION.replace('/', "~1"));
-        edit.fields.extend(needs_mark.then(|| (mark, "true".into())));
+        edit.fields.extend(needs_mark.then(|| annotation(PAUSED_ANNOTATION, "true".to_owned())));
         edit
     }
 

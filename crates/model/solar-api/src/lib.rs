@@ -70,7 +70,7 @@ pub use registry::{Registry, RegistrySpec, RegistryStatus, RepositoryLayout};
 pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBindingStatus};
 pub use release::{
     LastChange, Release, ReleaseChanges, ReleaseSpec, ReleaseStatus, ReleaseSummary, TargetCounts,
-    WorkloadCounts,
+    WorkloadCounts, WorkloadStatus,
 };
 pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStatus};
 pub use release_revision::{ReleaseRevision, ReleaseRevisionSpec};
@@ -87,7 +87,8 @@ pub use rollout::{
 pub use rollout_check::{CheckRecord, CheckReference, CheckResult, RolloutCheck, RolloutCheckSpec};
 pub use rollout_status::{
     Attempt, Blame, ExpediteRecord, Fallback, FirstTarget, PassedStages, RevisionCount, RolloutPhase,
-    RolloutStatus, StagePhase, StageRecord, StageStatus, Stall, SuspendedTarget, TargetEdits, Withdrawal,
+    RolloutStatus, StagePass, StagePhase, StageRecord, StageStatus, Stall, SuspendedTarget, TargetEdits,
+    Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{ConnectSettings, HeldRelease, Target, TargetSpec, TargetStatus};

@@ -63,6 +63,8 @@ pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
 pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
 /// On a Release: the last request of `rollout undo` or `rollout resume`, as JSON.
 pub const ROLLOUT_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/rollout-request";
+/// On a Release: who has last paused, resumed or undone its rollout with a command.
+pub const ORDERED_BY_ANNOTATION: &str = "solar.opendefense.cloud/ordered-by";
 /// A new value on a Release lets it replace the workloads that Targets hold after a restore.
 pub const ACCEPT_RESTORE_ANNOTATION: &str = "solar.opendefense.cloud/accept-restore";
 /// On a Release, as `VERSION DIGEST`: that version of its chart takes this new content of its tag.

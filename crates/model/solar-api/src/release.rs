@@ -33,6 +33,7 @@ use crate::workload::{
     printcolumn(name = "State", type_ = "string", json_path = ".status.summary.state"),
     printcolumn(name = "Current", type_ = "string", json_path = ".status.summary.progress"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.summary.reason"),
+    printcolumn(name = "Commit", type_ = "string", json_path = ".status.summary.commit"),
     printcolumn(name = "Chart", type_ = "string", json_path = ".status.chart.version"),
     printcolumn(name = "ComponentVersion", type_ = "string", json_path = ".spec.componentVersionRef.name"),
     printcolumn(
@@ -238,7 +239,13 @@ pub struct ReleaseStatus {
     /// The last 32 RolloutChecks, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub checks: Vec<crate::CheckRecord>,
-    /// Hashes of the current revision's approvals and skips, and the last milestones as JSON, which have all been announced.
+    /// The last 32 approvals of the revisions that are kept.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub approvals: Vec<crate::StageApproval>,
+    /// The last 64 stages that these revisions have passed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passes: Vec<crate::StagePass>,
+    /// Hashes of a pause and of the approvals and the skips, and the last milestones as JSON, which have all been announced.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub announced: Vec<String>,
     /// When it was last changed, and last accepted after a restore.
@@ -293,6 +300,24 @@ pub struct ReleaseSummary {
     /// The reason in `status.held` of the Target that the condition `Deliverable` names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hold: Option<String>,
+    /// The commit that it asks for, abbreviated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
+    /// The first 20 workloads that are not current, the worst first.
+    #[serde(default, rename = "notCurrent", skip_serializing_if = "Vec::is_empty")]
+    pub not_current: Vec<WorkloadStatus>,
+}
+
+/// A Release on one Target.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct WorkloadStatus {
+    /// The Target as `NAMESPACE/NAME`.
+    pub target: String,
+    /// Its state.
+    pub state: String,
+    /// The version and the commit that its cluster has reported, unless it is updating.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub runs: Option<String>,
 }
 
 /// Numbers of workloads, measured against what their Release asks for now.

@@ -268,6 +268,19 @@ pub struct StageRecord {
     pub unproven: bool,
 }
 
+/// A revision has passed a stage.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct StagePass {
+    /// The revision.
+    pub revision: String,
+    /// Name of the stage.
+    pub stage: String,
+    /// When the stage ended.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub time: Option<Time>,
+}
+
 /// A Target that goes first in its stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 pub struct FirstTarget {

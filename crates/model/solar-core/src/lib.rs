@@ -16,6 +16,7 @@
 //! [`reporting`], [`store`] and [`time`].
 
 pub mod access;
+pub mod audit;
 pub mod charts;
 pub mod component;
 pub mod component_version;

@@ -92,6 +92,8 @@ pub struct App {
     pub(in crate::actors) former_hosts: std::sync::Mutex<FormerHosts>,
     /// The turns of Releases at writing their counts.
     pub(in crate::actors) count_turns: std::sync::Mutex<solar_core::release::Turns>,
+    /// What the audit log has about each cluster. It outlasts the memory of a Target's actor.
+    pub(in crate::actors) logged: DashMap<solar_core::naming::object::ObjectName, solar_core::audit::Logged>,
     /// The bootstrap repositories of new Targets.
     pub(in crate::actors) empty_repositories: self::empty_repositories::EmptyRepositories,
     /// What the actors of discovery share.
@@ -231,6 +233,7 @@ impl App {
             last_secrets: std::sync::Mutex::default(),
             former_hosts: std::sync::Mutex::default(),
             count_turns: std::sync::Mutex::default(),
+            logged: DashMap::new(),
             empty_repositories: self::empty_repositories::EmptyRepositories::default(),
             discovery: crate::actors::discovery::Shared::default(),
             jobs: std::sync::Mutex::default(),

@@ -53,6 +53,11 @@ impl WorkloadState {
         })
     }
 
+    /// Returns the state with this `word` in a status.
+    pub fn named(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|it| it.as_str() == word)
+    }
+
     /// Returns its word in a status.
     pub fn as_str(self) -> &'static str {
         self.words().0

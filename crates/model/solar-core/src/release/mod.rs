@@ -8,7 +8,7 @@
 //! | `resolve` | whether the ComponentVersion can be used |
 //! | `shorthand`, `steps` | the objects that the Release owns: which to create, correct and delete |
 //! | `progress` | which revision to store, and how the rollout goes on |
-//! | `status`, `following`, `held`, `counts`, `changes`, `milestones` | the status |
+//! | `status`, `following`, `held`, `counts`, `changes`, `history`, `milestones` | the status |
 //! | `pace` | when a status is written that only changes counts |
 
 mod cached;
@@ -18,6 +18,7 @@ mod counts;
 mod events;
 mod following;
 pub(crate) mod held;
+mod history;
 mod lookup;
 mod milestones;
 mod pace;

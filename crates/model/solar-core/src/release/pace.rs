@@ -93,6 +93,7 @@ fn outline(status: &ReleaseStatus) -> ReleaseStatus {
     }
     if let Some(summary) = &mut status.summary {
         summary.progress = None;
+        summary.not_current.clear();
         if let Some(it) = &mut summary.workloads {
             counts.extend([&mut it.current, &mut it.updating, &mut it.behind, &mut it.not_confirmed]);
         }
@@ -196,6 +197,7 @@ mod tests {
                 cursor_copy: None,
                 status: change.clone().map(|it| status(&[it])),
                 events: Vec::new(),
+                audit: Vec::new(),
                 decision: None,
                 cleanup: Vec::new(),
                 wake_after: timer.map(Duration::from_secs),

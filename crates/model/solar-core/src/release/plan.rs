@@ -9,6 +9,7 @@ use solar_api::{ReleaseStatus, RolloutPhase};
 use super::progress::{self, Answers, Question};
 use super::steps::{self, KeptCopies, ReleaseStep};
 use super::{CachedRelease, Resolved, as_requested, resolve, shorthand, status, versions};
+use crate::audit;
 use crate::delivery::Delivery;
 use crate::naming::object::{Meta, ObjectName};
 use crate::reporting::event::NewEvent;
@@ -28,6 +29,8 @@ pub struct Memory {
     pub roster: Roster,
     /// When it may write its counts.
     pub turn: super::Turn,
+    /// The lines of the audit log in its last plan.
+    pub logged: Vec<audit::Line>,
     pub(super) failures: Failures,
     kept_copies: KeptCopies,
     /// Whether the last plan had nothing to do, and no open rollout.
@@ -95,6 +98,8 @@ pub struct Plan {
     pub status: Option<ReleaseStatus>,
     /// The events for that change.
     pub events: Vec<NewEvent>,
+    /// The lines of the audit log for that change.
+    pub audit: Vec<audit::Line>,
     /// Says which Targets may take the revision, once the status is stored.
     pub decision: Option<Decision>,
     /// The deletions.
@@ -184,6 +189,8 @@ fn rest(
             troubles.into_iter().chain(rollout::events(release.rollout.as_deref(), &old, new, empty_stages))
         })
         .collect();
+    let audit =
+        status.iter().flat_map(|new| audit::of_release(cache, release, &release.status.get(), new)).collect();
 
     // Only their tasks show what the Targets still need.
     let (cleanup, checks_due_in) = match situation.targets {
@@ -207,7 +214,7 @@ fn rest(
     ];
     let (cursor_copy, wake_after) =
         (cursor_copy(release, decision.as_ref()), timers.into_iter().flatten().min());
-    Ok(Plan { cursor_copy, status, events, decision, cleanup, wake_after })
+    Ok(Plan { cursor_copy, status, events, audit, decision, cleanup, wake_after })
 }
 
 /// Whether the roster's numbers can be written.

@@ -7,12 +7,12 @@ use solar_api::conditions::{
 use solar_api::{ChartStatus, ReleaseStatus};
 
 use super::resolve::{self, Resolved};
-use super::{Milestone, changes, counts, following, held, lookup, milestones, shorthand, summary};
+use super::{Milestone, changes, counts, following, held, history, lookup, milestones, shorthand, summary};
 use crate::relations::share::Share;
 use crate::release::CachedRelease;
 use crate::reporting::condition::{self, Wanted};
 use crate::reporting::summary::Summary;
-use crate::rollout::{Decision, Roster};
+use crate::rollout::{Decision, Roster, source};
 use crate::rollout_check;
 use crate::store::cache::Cache;
 
@@ -117,6 +117,16 @@ pub fn status(
     status.summary = summary::of(&status.conditions, workloads, release.is_paused(), hold.flatten());
     status.effective_unique_name =
         effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
+    if let Some(commit) = source::wanted_commit(cache, release).and_then(source::short_commit) {
+        status.summary.get_or_insert_default().commit = Some(commit);
+    }
+    if let Some(summary) = status.summary.as_mut().filter(|it| it.workloads.is_some()) {
+        summary.not_current = match roster {
+            Some(roster) => roster.not_current(cache, status.effective_unique_name.as_deref()),
+            None => stored.summary.iter().flat_map(|it| it.not_current.clone()).collect(),
+        };
+    }
+    history::record(cache, release, &stored, &mut status, now);
     // Targets must not see an acceptance before the stages that it starts.
     let awaits_stages = release.rollout.is_some() && rollout.is_none() && !release.meta.terminating;
     if !(awaits_stages && changes::has_new_acceptance(release)) {

@@ -31,6 +31,7 @@ pub(super) fn of(
         workloads,
         reason: reason.map(str::to_owned),
         hold: hold.map(|it| it.as_str().to_owned()),
+        ..ReleaseSummary::default()
     };
     (summary != ReleaseSummary::default()).then_some(summary)
 }

@@ -69,7 +69,12 @@ impl Triggers for CachedRelease {
         }
         let annotations = |it: &Self| {
             let lookup = it.chart.as_ref().map(|chart| (chart.request.clone(), chart.accepted.clone()));
-            (it.cursor_copy.clone(), it.rollout.as_ref().map(|it| it.request.clone()), lookup)
+            (
+                it.cursor_copy.clone(),
+                it.commit.clone(),
+                it.rollout.as_ref().map(|it| it.request.clone()),
+                lookup,
+            )
         };
         if old.map(annotations) != new.map(annotations) {
             add(to, RELEASE, &name);

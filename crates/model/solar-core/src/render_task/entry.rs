@@ -144,6 +144,11 @@ impl InstalledRelease {
         }
     }
 
+    /// Returns whether its release chart has the digest with these hexadecimal digits.
+    pub(crate) fn has_digest(&self, hex: &str) -> bool {
+        self.entry.contains(hex)
+    }
+
     /// Returns the name and the version of its chart, if its Release chooses versions.
     pub(crate) fn chart(&self) -> Option<&str> {
         self.chart.as_deref()

@@ -71,6 +71,7 @@ pub use begin::{Action, Request, begin, stage_again, was_stable, withdrawal};
 pub use change::are_alike;
 pub(crate) use checks::open_checks;
 pub use edits::EditedTargets;
+pub(crate) use events::steered;
 pub use events::{announced, events};
 pub use first::{Running, Sample, recover, running};
 pub(crate) use leaves::fingerprint;

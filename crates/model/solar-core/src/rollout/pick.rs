@@ -13,10 +13,11 @@ use super::revision;
 use super::stages::{Stage, Stages};
 use super::stored::{has_rollout, last_request, stored_state};
 use super::window::Window;
+use crate::audit::OrderedBy;
 use crate::charts::layout;
 use crate::delivery::Contact;
 use crate::delivery::hold_reason::HoldReason;
-use crate::naming::object::ObjectName;
+use crate::naming::object::{ObjectName, annotation};
 use crate::release::{CachedRelease, RELEASE};
 use crate::render_task::InstalledRelease;
 use crate::store::cache::Cache;
@@ -35,6 +36,8 @@ pub struct CachedRollout {
     pub is_restored: bool,
     /// The last request of a person.
     pub request: Option<Request>,
+    /// The user of the last command.
+    pub ordered_by: Option<OrderedBy>,
     /// The annotation that says why the Release was changed.
     pub change_cause: Option<String>,
 }
@@ -108,7 +111,16 @@ impl CachedRollout {
         let metadata = &release.metadata;
         let (state, request) = (stored_state(release), last_request(release));
         let is_restored = state.as_ref().is_some_and(|state| state.release_uid != metadata.uid);
-        Some(Self { stages, state, is_restored, request, change_cause: revision::change_cause(metadata) })
+        let ordered_by = annotation(metadata, api::names::ORDERED_BY_ANNOTATION)
+            .and_then(|it| serde_json::from_str(&it).ok());
+        Some(Self {
+            stages,
+            state,
+            is_restored,
+            request,
+            ordered_by,
+            change_cause: revision::change_cause(metadata),
+        })
     }
 
     /// Returns whether the rollout has outlived `spec.rollout`.

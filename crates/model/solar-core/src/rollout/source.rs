@@ -16,6 +16,8 @@ use crate::store::table::IndexKey;
 
 /// The most characters of a commit's subject that are recorded, and the most bytes that are shown.
 pub const MAX_SUBJECT: usize = 200;
+/// The number of digits of a commit that people are shown.
+pub const SHORT_COMMIT: usize = 7;
 /// Follows the hash of a commit if the files had further changes.
 pub const DIRTY: &str = "-dirty";
 
@@ -138,11 +140,26 @@ pub fn of_new(cache: &Cache, release: &CachedRelease, version: &CachedComponentV
     })
 }
 
+/// Returns the commit of the current content of `release`, once its version was found.
+pub fn wanted_commit<'a>(cache: &'a Cache, release: &'a CachedRelease) -> Option<&'a str> {
+    let version = cache.component_versions.get(release.version()?)?;
+    if release.rollout.is_some() {
+        // After an undo, the Release itself still names the undone commit.
+        let revision = find(cache, &name(&release.meta.name, &release.wanted_id(version)))?;
+        // A hotfix keeps its revision when a commit brings the same content.
+        let is_committed = revision.source == Some(Source::Patch) && release.is_as_committed == Some(true);
+        if is_committed { &release.commit } else { &revision.commit }.as_deref()
+    } else {
+        // A commit can edit a ComponentVersion without writing its Release.
+        release.chart.as_ref().and(release.commit.as_deref())
+    }
+}
+
 /// Returns the abbreviated `commit`, if it is a hash.
 pub fn short_commit(commit: &str) -> Option<String> {
     let (hash, suffix) = commit.strip_suffix(DIRTY).map_or((commit, ""), |hash| (hash, DIRTY));
     let is_valid = hash.bytes().all(|it| it.is_ascii_hexdigit());
-    hash.get(..7).filter(|_| is_valid).map(|start| format!("{start}{suffix}"))
+    hash.get(..SHORT_COMMIT).filter(|_| is_valid).map(|start| format!("{start}{suffix}"))
 }
 
 /// Returns the value of [`SOURCE_CONTENT_ANNOTATION`] for a `commit` that gives `target` its labels and its userdata.

@@ -308,11 +308,14 @@ pack_fields! {
     api::HeldRelease { release, reason, message, identity, until, running, wanted }
     api::ReleaseStatus {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
-        announced, changes, suspended, summary, delivery
+        announced, changes, suspended, summary, delivery, approvals, passes
     }
     api::DeliveryStatus { revision, inputs, installed, groups }
     api::DeliveryGroup { result, message, count, targets, since }
-    api::ReleaseSummary { state, progress, workloads, reason, hold }
+    api::ReleaseSummary { state, progress, workloads, reason, hold, commit, not_current }
+    api::WorkloadStatus { target, state, runs }
+    api::StageApproval { revision, stage, time, by }
+    api::StagePass { revision, stage, time }
     api::WorkloadCounts { current, updating, behind, failed, silent, not_confirmed }
     api::ReleaseChanges { content, version, acceptance }
     api::LastChange { hash, initial, time }

@@ -115,7 +115,9 @@ proptest! {
         comes_back(api::ReleaseStatus {
 rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec![api::StageStatus::default()], ..Default::default() }),
             targets: numbers.2.map(|failed| api::TargetCounts { installed: 1, installing: 2, failed, unknown: 4 }),
-            summary: numbers.2.map(|failed| api::ReleaseSummary { state: a.clone(), progress: b.clone(), workloads: Some(api::WorkloadCounts { failed, behind: 3, ..Default::default() }), reason: None, hold: a.clone() }),
+            summary: numbers.2.map(|failed| api::ReleaseSummary { state: a.clone(), progress: b.clone(), workloads: Some(api::WorkloadCounts { failed, behind: 3, ..Default::default() }), reason: None, hold: a.clone(), commit: c.clone(), not_current: vec![api::WorkloadStatus { runs: b.clone(), ..Default::default() }] }),
+            approvals: vec![api::StageApproval { by: a.clone(), time: time.clone(), ..Default::default() }],
+            passes: a.iter().map(|it| api::StagePass { revision: it.clone(), stage: "prod".to_owned(), time: time.clone() }).collect(),
             delivery: a.clone().map(|revision| api::DeliveryStatus { revision, installed: 3, groups: vec![api::DeliveryGroup::default()], ..Default::default() }),
             observed_generation: None,
             conditions: conditions.clone(),

@@ -3,6 +3,7 @@
 mod comparison;
 mod edited;
 mod membership;
+mod named;
 mod repeated;
 mod results;
 

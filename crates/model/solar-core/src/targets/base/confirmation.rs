@@ -18,6 +18,8 @@ pub struct Confirmation {
     pub version: i64,
     /// The identity of the workload.
     pub identity: Box<str>,
+    /// The user, as the client claims; empty if it is unknown.
+    pub by: Box<str>,
 }
 
 impl Confirmation {
@@ -28,21 +30,26 @@ impl Confirmation {
 
     /// Returns the key and the value of its annotation.
     pub fn annotation(&self) -> (String, String) {
-        let Self { target, version, identity } = self;
-        (format!("{REMOVAL_ANNOTATION_PREFIX}{}", hash8(identity)), format!("{target} {version} {identity}"))
+        let Self { target, version, identity, by } = self;
+        let value = format!("{target} {version} {identity} {by}").trim_end().to_owned();
+        (format!("{REMOVAL_ANNOTATION_PREFIX}{}", hash8(identity)), value)
     }
 
     /// Parses the value of an annotation.
     pub fn parse(value: &str) -> Option<Self> {
-        let [target, version, identity] = value.split_whitespace().collect::<Vec<_>>()[..] else {
-            return None;
-        };
+        let words: Vec<_> = value.split_whitespace().collect();
+        let (&[target, version, identity], by) = words.split_first_chunk()?;
         let version = version
             .parse()
             .ok()
             .filter(|it| (0..=crate::charts::layout::MAX_BOOTSTRAP_VERSION).contains(it))?;
         let is_valid = Self::is_identity(identity);
-        is_valid.then(|| Self { target: target.into(), version, identity: identity.into() })
+        is_valid.then(|| Self {
+            target: target.into(),
+            version,
+            identity: identity.into(),
+            by: by.join(" ").into(),
+        })
     }
 
     /// Returns whether `text` is an identity that a record can contain.
@@ -66,7 +73,7 @@ mod tests {
             ("uid -1 db/release-db", false),
             ("uid 3 db", false),
             ("uid 3 DB/release-db", false),
-            ("uid 3 db/release-db more", false),
+            ("uid 3 db/release-db Jo Ops", true),
         ] {
             let parsed = Confirmation::parse(value);
             assert_eq!(parsed.is_some(), is_valid, "{value}");

@@ -248,7 +248,8 @@ impl<'a> Scene<'a> {
         for it in self.all("confirmed") {
             let (target, version) =
                 (if it.has("copied") { "other" } else { "uid" }.into(), it.number("version").unwrap_or(3));
-            let (key, value) = Confirmation { target, version, identity: it.identity().into() }.annotation();
+            let (key, value) =
+                Confirmation { target, version, identity: it.identity().into(), by: "".into() }.annotation();
             annotations[key] = value.into();
         }
         let held = self.all("stopped").map(|it| {
