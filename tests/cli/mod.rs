@@ -66,7 +66,11 @@ impl Dev {
 
     /// As [`Self::start_at`], but reads only up to a line that starts with `end`.
     fn start_until(folder: &Path, registry: &str, more: &[&str], end: &str) -> Self {
-        let mut command = program();
+        Self::spawn(program(), folder, registry, more, end)
+    }
+
+    /// As [`Self::start_until`], with a prepared `command`.
+    fn spawn(mut command: Command, folder: &Path, registry: &str, more: &[&str], end: &str) -> Self {
         command
             .args(["dev", "--api-address", "127.0.0.1:0", "--registry-address", registry, "--data-dir"])
             .arg(folder)

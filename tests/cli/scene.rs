@@ -79,6 +79,26 @@ impl Scene {
         Some(Self { dev: Dev::start(folder.path(), &flags), folder, metrics })
     }
 
+    /// Starts `dev` so that it appends its audit log to `controller.log` in `folder`.
+    pub fn with_audit_log(folder: TempDir) -> Self {
+        let log = fs::File::options().create(true).append(true).open(folder.path().join("controller.log"));
+        let mut command = program();
+        command.env("SOLAR_LOG", "solar_controller::audit=info").stderr(log.unwrap());
+        let dev = Dev::spawn(
+            command,
+            folder.path(),
+            "127.0.0.1:0",
+            &["--log-format=json", "--removal-delay=1s"],
+            "Ctrl-C",
+        );
+        Self { dev, folder, metrics: String::new() }
+    }
+
+    /// Returns the log of [`Self::with_audit_log`].
+    pub fn log(&self) -> String {
+        fs::read_to_string(self.folder.path().join("controller.log")).unwrap()
+    }
+
     /// Returns the exit code, and standard output followed by standard error.
     fn output(&self, mut command: Command, line: &str) -> (Option<i32>, String) {
         let folder = self.folder.path();

@@ -41,7 +41,7 @@ impl Pipeline {
         }
         this.release("web")
             .spec("web", web)
-            .merge(0, &format!("web: succeeded ({} installed)", targets.len()))
+            .merge(0, &format!("web: succeeded ({} current)", targets.len()))
             .await;
         this
     }
@@ -131,11 +131,11 @@ impl Pipeline {
 fn a_good_change_is_green_and_a_bad_one_stays_red_after_its_green_revert() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(&["c-1", "r-1"], json!({})).await;
-        let good = git.spec("web", replicas(2)).merge(0, "2 installed").await;
+        let good = git.spec("web", replicas(2)).merge(0, "2 current").await;
         assert_eq!(counts(&git.sim), [2, 2]);
         let bad = git.spec("web", broken(3)).merge(1, "out of memory").await;
         git.release("api").merge(0, "note: Release fleet/web has an unrelated failure").await;
-        git.spec("web", replicas(2)).merge(0, "Release fleet/web: succeeded (2 installed)").await;
+        git.spec("web", replicas(2)).merge(0, "Release fleet/web: succeeded (2 current)").await;
         git.expect(&bad, 1, "reverted by run 5").await;
         git.expect(&good, 0, "later change from run 5").await;
     });

@@ -163,7 +163,11 @@ impl ApplyArgs {
     fn for_wait(&self, set: &Set, commit: &str) -> String {
         let program = solar_terminal::program::program_name();
         let words = [
-            Some(format!("{program} wait --commit {commit:.8} -n {}", set.namespace)),
+            Some(format!(
+                "{program} wait --commit {} -n {}",
+                solar_pipeline::git::short(commit),
+                set.namespace
+            )),
             (set.name != DEFAULT_SET).then(|| format!("--name {}", set.name)),
             self.connect
                 .kubeconfig

@@ -1,5 +1,6 @@
 //! All views give one answer about a Release, in each situation. The situations share one `dev`, and each has a namespace.
 
+mod past;
 mod place;
 mod situations;
 mod views;

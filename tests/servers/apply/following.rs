@@ -273,11 +273,11 @@ fn a_freeze_is_green_holds_changes_and_its_thaw_keeps_the_pause_of_a_command() {
     set_freeze(false);
     team.merge().gives(0, &["3 changed"]).omits("overwritten").omits("warning");
     assert_eq!(["before", "during", "web"].map(is_paused), [true, true, false]);
-    wait().gives(0, &["web", "1 installed"]);
+    wait().gives(0, &["web", "1 current"]);
 
     // A new freeze stops a change, but not the fix that opts out of it.
     set_freeze(true);
     edit("web", "values: {a: 2}, rollout: {paused: false}");
     team.merge().gives(0, &["does not stop Release web"]);
-    wait().gives(0, &["web", "1 installed"]);
+    wait().gives(0, &["web", "1 current"]);
 }

@@ -2,8 +2,11 @@
 
 use serde_json::json;
 use solar_api::WorkloadCounts;
+use solar_core::audit::{Line, Logged};
 use solar_core::delivery::{Contact, State, WorkloadState};
+use solar_core::naming::object::ObjectName;
 use solar_core::targets::deliveries;
+use solar_explain::grid::Cell;
 use test_support::Simulation;
 
 use super::attempt::PromisesKept;
@@ -16,6 +19,7 @@ pub fn check(sim: &Simulation) -> PromisesKept {
     let (cache, wanted) = (app.cache.read(), status["rollout"]["revision"].as_str());
     let mut counts = json!({ "installed": 0, "installing": 0, "failed": 0, "unknown": 0 });
     let (mut pushed, mut workloads) = (0, WorkloadCounts::default());
+    let published = Cell::published(&cache, &ObjectName::new("fleet", "web"));
     for target in cache.targets.iter().filter(|target| &*target.meta.name.name != COPY) {
         let name = &target.meta.name.name;
         // A backup can bring back a Target that was being deleted.
@@ -32,6 +36,19 @@ pub fn check(sim: &Simulation) -> PromisesKept {
         *count = json!(count.as_u64().unwrap() + 1);
         if let Some(state) = WorkloadState::of(delivery, wanted, true) {
             *state.in_counts(&mut workloads) += 1;
+            let seen = published.get(&target.meta.name).and_then(|it| it.state);
+            if seen.is_some_and(|it| it != state) {
+                return Err(format!("a team sees {name} as {seen:?}, but it is {state:?}"));
+            }
+        }
+        // A new process logs each workload again.
+        let lines = Logged::default().news(&cache, target, std::slice::from_ref(delivery));
+        let runs_it = |it: &Line| it.state == "Installed" && Some(&*it.revision) == wanted;
+        if delivery.state == State::Installed
+            && delivery.content.as_deref() == wanted
+            && !lines.iter().any(runs_it)
+        {
+            return Err(format!("{name} runs {wanted:?}, but the audit log would have {lines:?}"));
         }
         pushed += u64::from(delivery.is_pushed && delivery.content.as_deref() == wanted);
         let shown = sim.condition("Target", "fleet", name, "Installed").unwrap_or_default().1;

@@ -38,7 +38,7 @@ fn wait_only_succeeds_for_the_pushed_version_once_the_clusters_run_it() {
         user(&sim).chart("1.1.0", "").await;
         wait(&sim, None, 1, 0, "version 1.0.0 of the chart. To wait for a newer one").await;
         wait(&sim, Some("1.1.0"), 1, 3, "has version 1.0.0, not 1.1.0").await;
-        wait(&sim, Some("1.1.0"), 20, 0, "2 installed)\n  This result is for version 1.1.0").await;
+        wait(&sim, Some("1.1.0"), 20, 0, "2 current)\n  This result is for version 1.1.0").await;
         wait(&sim, Some("1.0.0"), 1, 1, "already has version 1.1.0").await;
         wait(&sim, Some("2.0.0"), 1, 1, "excludes version 2.0.0").await;
 

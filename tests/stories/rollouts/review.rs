@@ -131,7 +131,7 @@ fn plan_keeps_a_hotfix_as_long_as_apply_does() {
 
         git.spec("web", json!({ "values": { "other": 1 } }));
         has(&text(&git).await, &["- values.replicaCount: 5", "+ values.replicaCount: 1"]);
-        git.merge(0, "2 installed").await;
+        git.merge(0, "2 current").await;
         assert_eq!(counts(&git.sim), [1, 1]);
 
         git.spec("web", stages(json!({}), json!({}))).merge(0, "").await;
@@ -173,7 +173,7 @@ fn a_misspelt_reference_is_a_warning_and_no_success() {
             git.merge(1, "Release fleet/wep: failed").await;
             let run = git
                 .spec("more", json!({ "releaseRef": { "name": "web" } }))
-                .merge(0, "web: succeeded (2 installed)")
+                .merge(0, "web: succeeded (2 current)")
                 .await;
             let said = git.follow(&run, Duration::from_mins(1)).await.unwrap().render(Format::Text);
             assert!(!said.contains("wep"), "{said}");

@@ -54,25 +54,21 @@ fn nothing_succeeds_or_fails_before_the_controller_has_seen_the_change() {
             let (mut git, running) = (Pipeline::new(TWO, web).await, &mut Vec::new());
             git.spec("web", json!({ "overrides": [only_in("x", replicas(7))] }));
             git.spec("web", json!({ "valuesFromTarget": [{ "from": "userdata.site", "to": "site" }] }));
-            without_controller(&git, running, "2 installed").await;
-            without_controller(git.edit("r-1", &moved_to("x")), running, "1 installed").await;
+            without_controller(&git, running, "2 current").await;
+            without_controller(git.edit("r-1", &moved_to("x")), running, "1 current").await;
             assert_eq!(counts(&git.sim), [1, 7]);
             git.spec("r-1", json!({ "userdata": { "site": null } })).merge(1, "held").await;
-            without_controller(
-                git.spec("r-1", json!({ "userdata": { "site": "b" } })),
-                running,
-                "1 installed",
-            )
-            .await;
+            without_controller(git.spec("r-1", json!({ "userdata": { "site": "b" } })), running, "1 current")
+                .await;
             git.spec("web", broken(2)).merge(1, "out of memory").await;
-            without_controller(git.spec("web", replicas(1)), running, "2 installed").await;
+            without_controller(git.spec("web", replicas(1)), running, "2 current").await;
             let workloads = |git: &Pipeline| {
                 let report = git.sim.server.get_object("TargetReport", "fleet", "r-1").unwrap();
                 report["spec"]["releases"].as_array().map_or(0, Vec::len)
             };
-            without_controller(git.spec("web", ring("c")), running, "1 installed").await;
+            without_controller(git.spec("web", ring("c")), running, "1 current").await;
             assert_eq!(workloads(&git), 0);
-            without_controller(git.edit("r-1", &moved_to("c")), running, "1 installed").await;
+            without_controller(git.edit("r-1", &moved_to("c")), running, "1 current").await;
             assert_eq!(workloads(&git), 1);
             without_controller(git.edit("r-1", &moved_to("r")), running, "Targets: succeeded").await;
             assert_eq!(workloads(&git), 0);
@@ -96,7 +92,7 @@ fn an_older_failure_fails_a_commit_that_writes_its_release_or_its_target() {
             .await;
         git.target("c-2", "running").merge(0, "Targets: succeeded").await;
         git.target("r-2", "running").merge(1, "failed on fleet/r-2").await;
-        git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 1, "2 installed, 2 failed").await;
+        git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 1, "2 current, 2 failed").await;
         git.expect(&Which::Releases(vec![ObjectName::new("fleet", "wep")]), 2, "does not exist").await;
     });
 }
@@ -105,7 +101,7 @@ fn an_older_failure_fails_a_commit_that_writes_its_release_or_its_target() {
 fn a_revert_is_judged_on_the_canary_even_if_the_stable_revision_had_left_that_unchanged() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
-        git.spec("web", json!({ "overrides": [only_in("r", replicas(7))] })).merge(0, "2 installed").await;
+        git.spec("web", json!({ "overrides": [only_in("r", replicas(7))] })).merge(0, "2 current").await;
         git.spec("web", broken(2)).merge(1, "out of memory").await;
         let run = git.spec("web", replicas(1)).merge(0, "installed").await;
         label(&git.sim, "c-1", SIMULATE_LABEL, "crashing").await;
@@ -162,13 +158,13 @@ fn an_excused_target_that_is_suspended_is_named_with_the_command_that_resumes_it
 fn a_complete_rollout_does_not_excuse_a_suspended_target_that_a_new_selector_adds() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, stages(json!({}), json!({ "minTargets": 0 }))).await;
-        git.spec("web", ring("c")).merge(0, "(1 installed)").await;
+        git.spec("web", ring("c")).merge(0, "(1 current)").await;
         let suspend = |it: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: it } } });
         git.sim.patch("targets", "fleet", "r-1", suspend("true".into())).await;
         let all = json!({ "targetSelector": { "matchLabels": null } });
         let run = git.spec("web", all).merge(3, "waiting on fleet/r-1: The Target is suspended").await;
         git.sim.patch("targets", "fleet", "r-1", suspend(Value::Null)).await;
-        git.expect(&run, 0, "(2 installed)").await;
+        git.expect(&run, 0, "(2 current)").await;
     });
 }
 
@@ -176,7 +172,7 @@ fn a_complete_rollout_does_not_excuse_a_suspended_target_that_a_new_selector_add
 fn a_complete_rollout_does_not_excuse_a_cluster_that_falls_silent_afterwards() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
-        let run = git.spec("web", replicas(2)).merge(0, "2 installed").await;
+        let run = git.spec("web", replicas(2)).merge(0, "2 current").await;
         label(&git.sim, "r-1", SIMULATE_LABEL, "silent").await;
         pass(Duration::from_mins(20)).await;
         git.expect(&run, 3, "waiting on fleet/r-1: The Target is silent").await;
@@ -206,7 +202,7 @@ fn a_target_without_an_agent_is_followed_until_its_chart_is_pushed_although_othe
         assert_eq!(chart(&git), before);
         git.sim.server.set_faults(FaultPlan::new());
         pass(Duration::from_mins(10)).await;
-        git.expect(&run, 0, "(1 installed, 1 not confirmed)").await;
+        git.expect(&run, 0, "(1 current, 1 not confirmed)").await;
         assert_ne!(chart(&git), before);
     });
 }
@@ -220,13 +216,13 @@ fn silence_only_passes_if_it_is_older_than_the_change() {
         let run = git.spec("web", replicas(2)).apply().await;
         pass(Duration::from_mins(14)).await;
         git.expect(&run, 3, "waiting on fleet/r-1: The Target is silent").await;
-        git.spec("web", replicas(3)).merge(0, "not confirmed on fleet/r-1: The Target is silent").await;
+        git.spec("web", replicas(3)).merge(0, "silent on fleet/r-1: The Target is silent").await;
         git.target("r-1", "silent").spec("c-1", json!({ "userdata": { "floor": 2 } }));
         git.merge(3, "waiting on fleet/r-1").await;
         let suspend = |it: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: it } } });
         git.edit("c-1", &suspend("true".into())).merge(0, "The Target is suspended").await;
         git.spec("web", replicas(4)).merge(3, "fleet/c-1: The Target is suspended").await;
-        git.edit("c-1", &suspend(Value::Null)).merge(0, "1 installed").await;
+        git.edit("c-1", &suspend(Value::Null)).merge(0, "1 current").await;
     });
 }
 
@@ -235,7 +231,7 @@ fn a_cluster_that_used_to_report_only_passes_while_another_one_confirms() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         for (target, count, code, said) in
-            [("r-1", 2, 0, "not confirmed on fleet/r-1: The Target is silent"), ("c-1", 3, 3, "2 waiting")]
+            [("r-1", 2, 0, "silent on fleet/r-1: The Target is silent"), ("c-1", 3, 3, "2 waiting")]
         {
             label(&git.sim, target, SIMULATE_LABEL, "silent").await;
             git.sim.delete(&format!("{HERE}/targetreports/{target}")).await;
@@ -249,7 +245,7 @@ fn a_cluster_that_used_to_report_only_passes_while_another_one_confirms() {
 fn a_cluster_that_fell_silent_after_the_last_edit_of_a_release_does_not_stop_a_prune() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
-        git.release("api").merge(0, "2 installed").await;
+        git.release("api").merge(0, "2 current").await;
         label(&git.sim, "r-1", SIMULATE_LABEL, "silent").await;
         pass(Duration::from_mins(20)).await;
         git.files.remove("api");
@@ -262,8 +258,8 @@ fn a_new_selector_is_no_success_before_its_bindings_have_followed() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
         for (selector, said) in [
-            (ring("c"), "(1 installed)"),
-            (json!({ "targetSelector": { "matchLabels": null } }), "(2 installed)"),
+            (ring("c"), "(1 current)"),
+            (json!({ "targetSelector": { "matchLabels": null } }), "(2 current)"),
         ] {
             let slow = |verb| {
                 FaultRule::new(Fault::Delay(Duration::from_secs(4))).verb(verb).resource("releasebindings")
@@ -279,7 +275,7 @@ fn a_removal_needs_a_report_or_an_heir() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         git.release("api").release("db").spec("db", json!({ "maxUninstalls": 0 }));
-        git.release("kept").spec("kept", json!({ "deletionPolicy": "Keep" })).merge(0, "2 installed").await;
+        git.release("kept").spec("kept", json!({ "deletionPolicy": "Keep" })).merge(0, "2 current").await;
         label(&git.sim, "r-1", SIMULATE_LABEL, "silent").await;
         git.files.remove("api");
         let run = git.merge(3, "fleet/r-1: Release fleet/api is leaving").await;
@@ -288,7 +284,7 @@ fn a_removal_needs_a_report_or_an_heir() {
         git.files.remove("kept");
         git.merge(0, "2 removed").await;
         git.edit("web", &json!({ "metadata": { "name": "shop" } }))
-            .merge(0, "shop: succeeded (2 installed)")
+            .merge(0, "shop: succeeded (2 current)")
             .await;
         git.spec("db", ring("c")).merge(3, "confirm-removal").await;
         git.files.remove("db");
@@ -322,7 +318,7 @@ fn a_change_is_followed_through_other_kinds() {
             .merge(1, "web-2 does not exist")
             .await;
         let spec = git.sim.server.get_object("ComponentVersion", "fleet", "web-1").unwrap()["spec"].take();
-        without_controller(git.add("ComponentVersion", "web-2", spec), running, "2 installed").await;
+        without_controller(git.add("ComponentVersion", "web-2", spec), running, "2 current").await;
         git.release("api")
             .spec("api", json!({ "targetSelector": null }))
             .merge(0, "no Target is affected")
@@ -333,22 +329,22 @@ fn a_change_is_followed_through_other_kinds() {
             json!({ "releaseRef": { "name": "api" }, "targetRef": { "name": "c-2" } }),
         );
         git.merge(1, "reaches no Target").await;
-        git.spec("bound", json!({ "targetRef": { "name": "c-1" } })).merge(0, "1 installed").await;
+        git.spec("bound", json!({ "targetRef": { "name": "c-1" } })).merge(0, "1 current").await;
         git.add("Profile", "rest", ring("r")).spec("rest", json!({ "releaseRef": { "name": "api" } }));
-        without_controller(&git, running, "api: succeeded (2 installed)").await;
+        without_controller(&git, running, "api: succeeded (2 current)").await;
         git.files.insert("charts".into(), registry("fleet", "charts", "push"));
         without_controller(
             git.spec("charts", json!({ "targetPullSecretName": "next" })),
             running,
-            "2 installed",
+            "2 current",
         )
         .await;
         git.files.insert("push".into(), secret("fleet", "push", "wrong"));
         // The controller may not have tried the new Secret yet.
         git.spec("web", replicas(2)).merge(3, "held").await;
         git.files.insert("push".into(), secret("fleet", "push", "solar-dev"));
-        git.merge(0, "2 installed").await;
-        git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 0, "2 installed").await;
+        git.merge(0, "2 current").await;
+        git.expect(&Which::Releases(vec![ObjectName::new("fleet", "web")]), 0, "2 current").await;
     });
 }
 
@@ -375,7 +371,7 @@ fn it_outlasts_outages_and_only_watches_single_namespaces() {
                 pass(Duration::from_secs(seconds)).await;
             }
         };
-        tokio::join!(biased; outages, git.expect(&run, 0, "2 installed"));
+        tokio::join!(biased; outages, git.expect(&run, 0, "2 current"));
         let for_good = async {
             pass(Duration::from_millis(700)).await;
             cut(Fault::Refuse);
@@ -385,7 +381,7 @@ fn it_outlasts_outages_and_only_watches_single_namespaces() {
         git.expect(&run, 2, "cannot list and watch ConfigMap fleet/solar-set-fleet").await;
         cut(Fault::None);
         server.reset_requests();
-        git.spec("web", replicas(3)).merge(0, "2 installed").await;
+        git.spec("web", replicas(3)).merge(0, "2 current").await;
         let mut own = git.sim.server.requests();
         own.retain(|it| &*it.actor == "wait");
         assert!(
@@ -413,10 +409,10 @@ fn a_team_that_cannot_read_its_targets_gets_the_same_answer_except_for_a_prune()
             FaultRule::new(Fault::status(403, "Forbidden", "no")).actor("wait").namespace("fleet"),
         );
         let running = &mut Vec::new();
-        git.release("api").merge(0, "platform/api: succeeded (2 installed)").await;
+        git.release("api").merge(0, "platform/api: succeeded (2 current)").await;
         git.spec("api", broken(2)).merge(1, "out of memory").await;
-        without_controller(git.spec("api", replicas(3)), running, "2 installed").await;
-        without_controller(git.spec("api", ring("c")), running, "(1 installed)").await;
+        without_controller(git.spec("api", replicas(3)), running, "2 current").await;
+        without_controller(git.spec("api", ring("c")), running, "(1 current)").await;
         let report = git.sim.server.get_object("TargetReport", "fleet", "r-1").unwrap();
         assert_eq!(report["spec"]["releases"].as_array().unwrap().len(), 1, "only web is left");
         git.files.remove("api");
@@ -450,7 +446,7 @@ fn a_missing_grant_fails_until_it_is_added() {
         let from = ["Profile", "ReleaseBinding"]
             .map(|it| json!({ "group": solar_api::GROUP, "kind": it, "namespace": "platform" }));
         let grant = json!({ "from": from, "to": [{ "group": solar_api::GROUP, "kind": "Target" }] });
-        git.add("ReferenceGrant", "team", grant).merge(0, "platform/api: succeeded (2 installed)").await;
+        git.add("ReferenceGrant", "team", grant).merge(0, "platform/api: succeeded (2 current)").await;
     });
 }
 
@@ -481,7 +477,7 @@ fn apply_waits_while_a_new_api_server_fills_its_cache() {
         let mut git = Pipeline::new(TWO, json!({})).await;
         let cold = FaultRule::new(Fault::too_many_requests(1)).verb(Verb::List).resource("targets").times(3);
         git.sim.server.add_fault(cold);
-        git.spec("web", replicas(2)).merge(0, "2 installed").await;
+        git.spec("web", replicas(2)).merge(0, "2 current").await;
     });
 }
 
@@ -532,7 +528,7 @@ fn json_has_the_documented_fields_and_markdown_keeps_foreign_text_in_its_block()
             parse(&report.render(Format::Json)),
             json!({ "result": "failed", "message": message, "commit": null, "objects": [web], "notes": [] })
         );
-        let counts = "Release fleet/web: failed (1 installed, 1 failed)";
+        let counts = "Release fleet/web: failed (1 current, 1 failed)";
         assert_eq!(
             report.render(Format::Markdown).trim_end(),
             format!("### Failed\n\n```text\nrun 2\n{counts}\n  failed on fleet/r-1: {why}\n```")

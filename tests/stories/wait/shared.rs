@@ -56,12 +56,12 @@ fn a_changed_target_answers_for_the_workloads_of_a_team_that_cannot_be_read() {
         let mut git = Pipeline::new(TWO, json!({})).await;
         let platform = (git.set.namespace.clone(), git.files.clone());
         continue_as_bakery(&mut git);
-        git.spec("api", json!({ "overrides": [only_in("x", broken(2))] })).merge(0, "2 installed").await;
+        git.spec("api", json!({ "overrides": [only_in("x", broken(2))] })).merge(0, "2 current").await;
         (git.set.namespace, git.files) = platform;
         hide(&git, "bakery");
 
         git.spec("r-1", json!({ "userdata": { "floor": 2 } }))
-            .merge(0, "Targets: succeeded (1 installed)")
+            .merge(0, "Targets: succeeded (1 confirmed)")
             .await;
         git.edit("r-1", &moved_to("x")).merge(1, "out of memory").await;
         git.files.remove("r-1");
@@ -109,9 +109,9 @@ fn pull_settings_are_followed_into_the_namespace_of_their_targets() {
             }
             git.add("RegistryBinding", "pull", targets)
                 .spec("pull", json!({ "registryRef": { "name": "ghcr" } }));
-            let mut runs = vec![git.merge(0, "Targets: succeeded (2 installed)").await];
+            let mut runs = vec![git.merge(0, "Targets: succeeded (2 confirmed)").await];
             let other = json!({ "targetPullSecretName": "two" });
-            runs.push(git.spec("ghcr", other).merge(0, "Targets: succeeded (2 installed)").await);
+            runs.push(git.spec("ghcr", other).merge(0, "Targets: succeeded (2 confirmed)").await);
             let expect_doubts = async |git: &Pipeline, runs: &[Which]| {
                 hide(git, "fleet");
                 for run in runs {
@@ -124,7 +124,7 @@ fn pull_settings_are_followed_into_the_namespace_of_their_targets() {
             git.files.remove("pull");
             let run = git.apply().await;
             pass(Duration::from_mins(10)).await;
-            git.expect(&run, 0, "Targets: succeeded (2 installed)").await;
+            git.expect(&run, 0, "Targets: succeeded (2 confirmed)").await;
             expect_doubts(&git, &[run]).await;
         });
     }
@@ -138,8 +138,8 @@ fn a_grant_or_a_label_that_brings_pull_settings_from_another_namespace_is_follow
             git.sim.server.install(object(kind, "platform", name, spec)).unwrap();
         }
         git.add("ReferenceGrant", "pull", grant("RegistryBinding", "platform", "Target"));
-        git.merge(0, "Targets: succeeded (2 installed)").await;
-        git.edit("r-1", &moved_to("c")).merge(0, "Targets: succeeded (1 installed)").await;
+        git.merge(0, "Targets: succeeded (2 confirmed)").await;
+        git.edit("r-1", &moved_to("c")).merge(0, "Targets: succeeded (1 confirmed)").await;
     });
 }
 
@@ -159,7 +159,7 @@ fn a_change_of_another_kind_follows_the_whole_set() {
 
 #[test]
 fn a_team_confirms_its_own_pull_settings_without_reading_other_namespaces() {
-    for (unreadable, code, said) in [("fleet", 3, "in namespace fleet"), ("garage", 0, "2 installed")] {
+    for (unreadable, code, said) in [("fleet", 3, "in namespace fleet"), ("garage", 0, "2 current")] {
         on_paused_time(move || async move {
             let mut git = Pipeline::new(TWO, json!({})).await;
             let other = object("ReferenceGrant", "fleet", "garage", grant("Profile", "garage", "Target"));

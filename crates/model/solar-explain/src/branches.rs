@@ -231,6 +231,10 @@ impl Branches<'_> {
             node.children.extend(self.report(name, Some(release)));
         }
         node.children.iter_mut().for_each(|child| self.add_charts(child, release));
+        let binding =
+            self.snapshot.cache.release_bindings.get(name).filter(|_| node.kind == "ReleaseBinding");
+        let workload = binding.and_then(|it| crate::published::line(&self.snapshot.cache, it));
+        node.children.splice(..0, workload.map(|it| line("ready", it)));
         if let Some(task) = self.snapshot.cache.render_tasks.get(name).filter(|_| node.kind == "RenderTask") {
             // It does not exist before the task starts, or if the task has no Target.
             let artifact = self.node(&Object::new("RenderArtifact", task.artifact()));

@@ -27,17 +27,7 @@ pub fn describe(revision: &CachedRevision) -> String {
 
 /// Returns the commit of the current content of `release`, once its version was found.
 pub fn wanted(cache: &Cache, release: &CachedRelease) -> Option<String> {
-    let version = cache.component_versions.get(release.version()?)?;
-    if release.rollout.is_some() {
-        // After an undo, the Release itself still names the undone commit.
-        let revision = rollout::find(cache, &rollout::name(&release.meta.name, &release.wanted_id(version)))?;
-        // A hotfix keeps its revision when a commit brings the same content.
-        let is_committed = revision.source == Some(Source::Patch) && release.is_as_committed == Some(true);
-        short(if is_committed { &release.commit } else { &revision.commit }.as_deref()?)
-    } else {
-        // A commit can edit a ComponentVersion without writing its Release.
-        release.chart.as_ref().and(release.commit.as_deref()).and_then(short)
-    }
+    short(rollout::source::wanted_commit(cache, release)?)
 }
 
 #[cfg(test)]

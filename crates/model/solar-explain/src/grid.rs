@@ -3,29 +3,25 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use solar_api::conditions::accepted;
+use solar_api::Health;
 use solar_api::conditions::installed::UNHEALTHY;
-use solar_api::{ChartState, Health};
-use solar_core::charts::layout;
 use solar_core::delivery::hold_reason::HoldReason;
+use solar_core::delivery::origin::{Origins, label};
 use solar_core::delivery::{Checks, Delivery, State, WorkloadState};
-use solar_core::naming::hash::PayloadHash;
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
-use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::reporting::condition;
 use solar_core::rollout;
 use solar_core::rollout::source::Source;
-use solar_core::store::table::{CachedObject as _, IndexKey};
+use solar_core::store::table::IndexKey;
 use solar_core::target_report::{Chart, Trouble};
-use solar_core::targets::{CachedTarget, refusal};
+use solar_core::targets::CachedTarget;
 
 use crate::fleet::HELD;
 use crate::phase::Phase;
 use crate::{Object, Query, Snapshot, commits};
 
-/// The word for a workload of which the reader may see no more than that.
-pub const ACCEPTED: &str = "Accepted";
+/// The words for an accepted workload of which the reader may see no more than that.
+pub const ACCEPTED: &str = "State unknown";
 
 /// The words for a workload whose Release asks for a version that is missing, or that the reader may not see.
 const WANTED_UNKNOWN: &str = "Wanted version unknown";
@@ -47,8 +43,6 @@ struct Column {
     /// The commit of its current content, if it comes from a folder.
     commit: Option<String>,
     has_stages: bool,
-    /// Whether `build` has recorded a commit on it.
-    is_built: bool,
 }
 
 /// One Release on one Target.
@@ -83,20 +77,6 @@ impl Cell {
     pub fn is_unseen(&self) -> bool {
         [ACCEPTED, WANTED_UNKNOWN].contains(&self.cause)
     }
-
-    /// Returns what the status of a binding says about a Target that the reader may not see.
-    pub fn of_binding(binding: &CachedReleaseBinding) -> Self {
-        let message = refusal(binding);
-        let is_accepted = condition::is_true(&binding.conditions(), accepted::TYPE);
-        let cause = if is_accepted {
-            ACCEPTED
-        } else if message.is_some() {
-            "Not accepted"
-        } else {
-            "Bound"
-        };
-        Self { state: None, phase: Phase::Idle, cause, version: None, message }
-    }
 }
 
 /// The cells of a Target, each with its Release.
@@ -122,10 +102,10 @@ impl<'s> Grid<'s> {
             Column {
                 unique_name: release.status.get().effective_unique_name,
                 content: version.map(|version| release.wanted_id(version)),
-                version: version.map(|version| label(&version.chart_version, commit.as_deref().or(patch))),
+                version: version
+                    .map(|version| label(&version.chart_version, commit.as_deref().or(patch)).into()),
                 commit,
                 has_stages: release.rollout.is_some(),
-                is_built: release.commit.is_some() || release.is_as_committed.is_some(),
             }
         };
         let columns = snapshot.cache.releases.iter().map(|it| (&it.meta.name, column(it))).collect();
@@ -143,8 +123,8 @@ impl<'s> Grid<'s> {
         let deliveries = self.snapshot.deliveries(target, self.now);
         let mut cells: BTreeMap<_, _> =
             deliveries.iter().map(|it| (it.release.clone(), self.cell(target, it))).collect();
-        for (release, reason) in target.holds.iter().filter(|(_, reason)| reason.need().is_some()) {
-            cells.entry(release.clone()).or_insert_with(|| self.unbound_cell(target, release, *reason));
+        for (release, reason) in unbound(target) {
+            cells.entry(release.clone()).or_insert_with(|| self.unbound_cell(target, release, reason));
         }
         Row(cells.into_iter().collect())
     }
@@ -157,23 +137,52 @@ impl<'s> Grid<'s> {
         for reason in HoldReason::ALL.into_iter().filter(|it| it.need().is_some()) {
             targets.extend(cache.targets.by(&IndexKey::holds(reason, release)).map(|it| &it.meta.name));
         }
+        targets.extend(cache.targets.by(&IndexKey::Release(release.clone())).map(|it| &it.meta.name));
         targets
+    }
+
+    /// Returns the deleted Releases that Targets still run.
+    pub fn deleted(&self) -> BTreeSet<&'s ObjectName> {
+        let names: BTreeSet<_> =
+            self.snapshot.cache.targets.iter().flat_map(|it| unbound(it)).map(|(name, _)| name).collect();
+        names.into_iter().filter(|it| self.snapshot.is_missing(&Object::new("Release", it))).collect()
+    }
+
+    /// Returns the cells of a Release on the Targets that hold it or are removing it. These need no deliveries.
+    pub fn unbound_cells(&self, release: &ObjectName) -> Vec<Cell> {
+        let cell = |target: &CachedTarget| {
+            let (_, reason) = unbound(target).find(|(name, _)| *name == release)?;
+            Some(self.unbound_cell(target, release, reason))
+        };
+        self.snapshot.cache.targets.iter().filter_map(|it| cell(it)).collect()
     }
 
     /// Returns the cell of a workload that `target` keeps although nothing binds it.
     fn unbound_cell(&self, target: &CachedTarget, release: &ObjectName, reason: HoldReason) -> Cell {
-        let name = self.columns.get(release).and_then(|it| it.unique_name.as_deref());
+        let entry = rollout::installed(&self.snapshot.cache, release, &target.meta.name);
+        let name = entry.map(|it| &*it.name).or_else(|| self.columns.get(release)?.unique_name.as_deref());
         let report =
             self.snapshot.cache.reports.get(&target.meta.name).and_then(|it| it.of_target(target).ok());
         let chart = report.and_then(|it| it.releases.iter().find(|chart| Some(&*chart.name) == name));
         let (phase, cause) = match reason {
+            HoldReason::Leaving => (Phase::Updating, "Being removed"),
             HoldReason::RemovalDelay => (Phase::Failed, "About to be removed"),
             _ if reason.needs_confirmation() => (Phase::Idle, "Runs until its removal is confirmed"),
             _ => (Phase::Idle, "Runs unbound"),
         };
         let item = target.status.get().held.into_iter().find(|it| it.release == release.to_string());
         let version = chart.and_then(|it| self.version(target, release, it, None));
-        Cell { state: None, phase, cause, version, message: item.and_then(|it| it.message) }
+        // The counts of a Release that exists only have the Targets that it selects.
+        let is_deleted = self.snapshot.is_missing(&Object::new("Release", release));
+        let state =
+            if reason == HoldReason::Leaving { WorkloadState::Updating } else { WorkloadState::Behind };
+        Cell {
+            state: is_deleted.then_some(state),
+            phase,
+            cause,
+            version,
+            message: item.and_then(|it| it.message),
+        }
     }
 
     /// Returns the version in `chart`, the entry of `release` in the report, with its commit. If that is not certain, it names the
@@ -185,19 +194,11 @@ impl<'s> Grid<'s> {
         chart: &Chart,
         delivery: Option<&Delivery>,
     ) -> Option<Box<str>> {
-        // The digest is that of the release chart. In any other state, the workload may still run an earlier one.
-        let is_certain = chart.state == ChartState::Installed && chart.attempted.is_none();
-        let commit = self.columns.get(release).filter(|it| it.is_built && is_certain).and_then(|column| {
-            if delivery.is_some_and(|it| {
-                it.is_pushed && it.seen.is_tried && it.content.as_deref() == column.content.as_deref()
-            }) {
-                column.commit.clone()
-            } else {
-                self.earlier_commit(target, chart)
-            }
-        });
+        let (cache, name) = (&self.snapshot.cache, &target.meta.name);
+        let report = cache.reports.get(name)?.of_target(target).ok()?;
+        let commit = Origins { cache, target: name, report }.name(chart, delivery);
         let given = || Some(format!("given {}", self.given_commit(release, delivery?)?));
-        Some(label(chart.version.as_deref()?, commit.or_else(given).as_deref()))
+        Some(label(chart.version.as_deref()?, commit.or_else(given).as_deref()).into())
     }
 
     /// Returns the commit in the Target's last pushed chart. No report may show yet that it runs.
@@ -208,18 +209,6 @@ impl<'s> Grid<'s> {
             (true, true) => column.commit.clone(),
             (true, false) => commits::of_revision(&self.snapshot.cache, &rollout::name(release, content)),
         }
-    }
-
-    /// Returns the commit of the revision that the cluster's bootstrap chart names for `chart`.
-    fn earlier_commit(&self, target: &CachedTarget, chart: &Chart) -> Option<String> {
-        let (cache, name) = (&self.snapshot.cache, &target.meta.name);
-        let installed = cache.reports.get(name)?.of_target(target).ok()?.version;
-        let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));
-        let entry = tasks
-            .filter(|it| layout::parse_bootstrap_tag(&it.coordinates.tag) == Some(installed))
-            .find_map(|task| task.installs.iter().find(|it| it.name == chart.name))?;
-        let commit = commits::of_revision(cache, entry.revision.as_deref()?)?;
-        (PayloadHash::of_digest(&entry.entry().digest)? == chart.installed?).then_some(commit)
     }
 
     fn cell(&self, target: &CachedTarget, delivery: &Delivery) -> Cell {
@@ -251,10 +240,14 @@ impl<'s> Grid<'s> {
     }
 }
 
-/// Returns a version as it is shown. The commit of a folder replaces the hash of its content.
-fn label(version: &str, commit: Option<&str>) -> Box<str> {
-    let base = version.split("+content.").next().unwrap_or(version);
-    commit.map_or_else(|| version.into(), |commit| format!("{base} ({commit})").into())
+/// Returns the Releases that `target` holds or is removing. It may run them without a binding.
+pub fn unbound(target: &CachedTarget) -> impl Iterator<Item = (&ObjectName, HoldReason)> {
+    let held = target
+        .holds
+        .iter()
+        .filter(|(_, reason)| reason.need().is_some())
+        .map(|(name, reason)| (name, *reason));
+    held.chain(target.leaving.iter().map(|it| (it, HoldReason::Leaving)))
 }
 
 /// Returns the word for the problem of a chart in a report.

@@ -16,6 +16,7 @@ pub mod lines;
 mod links;
 pub mod names;
 pub mod phase;
+mod published;
 mod references;
 pub mod releases;
 mod scope;

@@ -6,6 +6,7 @@ use solar_api::WorkloadCounts;
 use solar_api::conditions::{deliverable, installed, summary};
 use solar_core::delivery::WorkloadState;
 use solar_core::delivery::reasons::Need;
+use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 
@@ -68,6 +69,15 @@ impl Line {
         }
     }
 
+    /// Returns the line of a deleted Release that Targets still run.
+    fn of_deleted(grid: &Grid<'_>, name: &ObjectName) -> Self {
+        let (cells, mut workloads) = (grid.unbound_cells(name), WorkloadCounts::default());
+        cells.iter().filter_map(|it| it.state).for_each(|state| *state.in_counts(&mut workloads) += 1);
+        let reason = cells.iter().min_by_key(|it| it.phase).map(|it| it.cause.to_owned());
+        let (release, wants) = (name.to_string(), Some("deleted".to_owned()));
+        Self { release, wants, workloads: Some(workloads), reason, message: None, needs_review: false }
+    }
+
     /// Returns the state of its worst workload.
     pub fn worst(&self) -> WorkloadState {
         let worst = self.workloads.and_then(|counts| WorkloadState::present(counts).next());
@@ -102,6 +112,7 @@ impl Line {
 pub fn all(snapshot: &Snapshot, now: Timestamp) -> Vec<Line> {
     let grid = Grid::new(snapshot, now);
     let mut lines: Vec<_> = snapshot.cache.releases.iter().map(|release| Line::of(&grid, release)).collect();
+    lines.extend(grid.deleted().into_iter().map(|name| Line::of_deleted(&grid, name)));
     lines.sort_by_cached_key(|line| (line.is_quiet(), line.worst(), line.release.clone()));
     lines
 }

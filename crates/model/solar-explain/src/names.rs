@@ -13,7 +13,10 @@ const MAX_CANDIDATES: usize = 10;
 /// # Errors
 /// Lists the candidates if the name is unknown or ambiguous.
 pub fn release_or_target(cache: &Cache, text: &str) -> Result<Object, String> {
-    let releases = cache.releases.names().map(|name| Object::new("Release", name));
+    // A deleted Release may still run.
+    let unbound = cache.targets.iter().flat_map(|it| crate::grid::unbound(it)).map(|(name, _)| name);
+    let names: std::collections::BTreeSet<_> = cache.releases.names().chain(unbound).collect();
+    let releases = names.into_iter().map(|name| Object::new("Release", name));
     choose(
         &releases.chain(cache.targets.names().map(|name| Object::new("Target", name))).collect::<Vec<_>>(),
         text,

@@ -9,7 +9,6 @@ use solar_api::WorkloadCounts;
 use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::grouped;
-use solar_core::store::table::IndexKey;
 use solar_explain::grid::{Cell, Grid};
 use solar_explain::{DELIVERIES, Gap, Object, Snapshot, escape, names};
 use solar_fleet::Source;
@@ -62,9 +61,9 @@ fn cells(snapshot: &Snapshot, grid: &Grid<'_>, Object { kind, name }: &Object) -
     if *kind == "Target" {
         return grid.row(name).0.into_vec();
     }
-    let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(name.clone()));
-    // Of a Target that the reader does not see, only the binding is known.
-    let mut cells: BTreeMap<_, _> = bindings.map(|it| (it.target.clone(), Cell::of_binding(it))).collect();
+    // Of a Target that the reader does not see, only the status of the Release tells.
+    let mut cells: BTreeMap<_, _> =
+        Cell::published(&snapshot.cache, name).into_iter().map(|(it, cell)| (it.clone(), cell)).collect();
     cells.extend(
         grid.targets_of(name)
             .into_iter()

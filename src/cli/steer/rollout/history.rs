@@ -3,20 +3,27 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::ResourceExt as _;
 use serde::Serialize;
 use serde_json::json;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
-use solar_api::{CheckRecord, Expedite, ReleaseRevision, RolloutStatus};
+use solar_api::{
+    CheckRecord, Expedite, ReleaseRevision, ReleaseStatus, RolloutStatus, StageApproval, StagePass,
+};
+use solar_core::delivery::WorkloadState;
 use solar_core::reporting::condition::{MAX_NOTE, fit_text};
 use solar_core::rollout;
-use solar_core::rollout::source::Source;
+use solar_core::rollout::source::{Source, short_commit};
 use solar_explain::escape;
 use solar_fleet::Authors;
 use solar_rollout::{Role, Subject};
 use solar_terminal::{Cell, Output, Terminal, age, table};
 
 use super::as_json;
+
+/// The most Targets that are named.
+const MAX_NAMED: usize = 5;
 
 fn word(role: Role) -> &'static str {
     match role {
@@ -44,10 +51,14 @@ struct Entry<'a> {
     source: Option<Origin<'a>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     brought_by: Option<Source>,
-    /// The Targets that have it.
+    /// The Targets that were given it. Only their reports say whether they run it.
     targets: i32,
     /// The Targets that are still getting it.
     pending: i32,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    approvals: Vec<&'a StageApproval>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    passes: Vec<&'a StagePass>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     checks: Vec<&'a Checked<'a>>,
     /// The entry with which it was last expedited.
@@ -75,8 +86,8 @@ impl<'a> Origin<'a> {
 
     /// Returns the start of the hash, with its suffix, and the subject.
     fn summary(&self) -> String {
-        let (hash, suffix) = self.commit.split_at(self.commit.find('-').unwrap_or(self.commit.len()));
-        fit_text(&format!("{hash:.10}{suffix} {}", self.subject.unwrap_or_default()), MAX_NOTE)
+        let commit = short_commit(self.commit).unwrap_or_else(|| self.commit.to_owned());
+        fit_text(&format!("{commit} {}", self.subject.unwrap_or_default()), MAX_NOTE)
     }
 }
 
@@ -110,8 +121,45 @@ fn results(checks: &[Checked<'_>], now: Timestamp) -> String {
     table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() })
 }
 
+/// Returns a table of the stages that were approved or have ended, if there are any.
+fn stages(entries: &[Entry<'_>]) -> Option<String> {
+    let mut rows = vec![["REVISION", "STAGE", "APPROVED BY", "APPROVED", "ENDED"].map(Cell::from)];
+    let text = |time: Option<&Time>| time.map(|it| format!("{:.0}", it.0)).unwrap_or_default();
+    for Entry { revision, approvals, passes, .. } in entries {
+        let mut seen = BTreeSet::new();
+        let names = passes.iter().map(|it| &it.stage).chain(approvals.iter().map(|it| &it.stage));
+        for stage in names.filter(|it| seen.insert(*it)) {
+            let approval = approvals.iter().rfind(|it| it.stage == *stage);
+            let by = approval
+                .map(|it| it.by.as_ref().map_or("unknown".to_owned(), |by| format!("{by} (claimed)")));
+            let ended = text(passes.iter().rfind(|it| it.stage == *stage).and_then(|it| it.time.as_ref()));
+            let approved = text(approval.and_then(|it| it.time.as_ref()));
+            rows.push([*revision, stage, &by.unwrap_or_default(), &approved, &ended].map(Cell::from));
+        }
+    }
+    (rows.len() > 1).then(|| table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() }))
+}
+
+/// Returns the states of the workloads, and what those that are not current have reported.
+fn workloads(status: &ReleaseStatus) -> Option<String> {
+    let summary = status.summary.as_ref()?;
+    let others = summary.not_current.iter().filter_map(|it| {
+        let (state, runs) = (WorkloadState::named(&it.state)?.in_words(), it.runs.as_ref()?);
+        Some(escape::line(&format!("  {} is {state}, and has last reported {runs}", it.target)) + "\n")
+    });
+    Some(format!(
+        "Targets: {}\n{}",
+        WorkloadState::describe(summary.workloads?),
+        others.take(MAX_NAMED).collect::<String>()
+    ))
+}
+
 impl<'a> Entry<'a> {
-    fn of(revision: &'a ReleaseRevision, state: &'a RolloutStatus, checks: &'a [Checked<'a>]) -> Self {
+    fn of(
+        revision: &'a ReleaseRevision,
+        (status, state): (&'a ReleaseStatus, &'a RolloutStatus),
+        checks: &'a [Checked<'a>],
+    ) -> Self {
         let id = rollout::id_in(revision.metadata.name.as_deref().unwrap_or_default());
         let count = state.revisions.iter().find(|it| it.revision == id);
         let pending = count.and_then(|it| it.pending).unwrap_or_default();
@@ -126,6 +174,8 @@ impl<'a> Entry<'a> {
             version: revision.spec.chart.as_ref().map(|chart| &*chart.version),
             targets: count.map_or(0, |it| it.targets) - pending,
             pending,
+            approvals: status.approvals.iter().filter(|it| it.revision == id).collect(),
+            passes: status.passes.iter().filter(|it| it.revision == id).collect(),
             checks: checks.iter().filter(|it| it.record.check.revision == id).collect(),
             expedited: state
                 .expedites
@@ -138,16 +188,13 @@ impl<'a> Entry<'a> {
 }
 
 pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) -> Result<String, String> {
-    let records = subject.release.status.as_ref().map_or(&[][..], |status| &status.checks);
+    let status = &subject.release.status.clone().unwrap_or_default();
+    let records = &status.checks;
     let authors = if records.is_empty() { Authors::default() } else { Authors::read(subject.client).await };
     let checks = records.iter().map(|record| Checked {
         record,
         author_is_verified: authors.is_verified(record),
-        is_outdated: subject
-            .release
-            .status
-            .iter()
-            .any(|it| solar_rollout::check::results::is_outdated(it, record)),
+        is_outdated: solar_rollout::check::results::is_outdated(status, record),
     });
     let checks: Vec<_> = checks.collect();
     let results =
@@ -159,13 +206,14 @@ pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) 
     let mut revisions = subject.list::<ReleaseRevision>(&subject.name.namespace, &selector).await?;
     revisions.sort_by_key(kube::ResourceExt::creation_timestamp);
     let state = subject.state()?;
-    let entries: Vec<_> = revisions.iter().map(|it| Entry::of(it, state, &checks)).collect();
+    let entries: Vec<_> = revisions.iter().map(|it| Entry::of(it, (status, state), &checks)).collect();
     if output == Output::Json {
         return Ok(as_json(&entries));
     }
     let version = if subject.release.spec.chart.is_some() { "VERSION" } else { "COMPONENTVERSION" };
-    let mut rows = vec![["REVISION", "ROLE", version, "AGE", "TARGETS", "CHANGE-CAUSE"].map(Cell::from)];
+    let mut rows = vec![["REVISION", "ROLE", version, "AGE", "GIVEN", "CHANGE-CAUSE"].map(Cell::from)];
     let repositories: BTreeSet<_> = entries.iter().filter_map(|it| it.source.as_ref()?.repository).collect();
+    let stages = stages(&entries);
     for it in entries {
         let age = it.created.map(|time| age(time, now)).unwrap_or_default();
         let targets = match it.pending {
@@ -188,5 +236,6 @@ pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) 
         let all = escape::line(&Vec::from_iter(repositories).join(", "));
         revisions = format!("{}\nThe commits are from {all}\n", revisions.trim_end());
     }
-    Ok(if checks.is_empty() { revisions } else { format!("{revisions}\n{results}") })
+    let parts = [Some(revisions), workloads(status), stages, (!checks.is_empty()).then_some(results)];
+    Ok(parts.into_iter().flatten().collect::<Vec<_>>().join("\n"))
 }

@@ -16,7 +16,7 @@ pub use self::files::Tree;
 
 /// Returns the first digits of a commit, for messages.
 pub fn short(commit: &str) -> &str {
-    commit.get(..8).unwrap_or(commit)
+    commit.get(..solar_core::rollout::source::SHORT_COMMIT).unwrap_or(commit)
 }
 
 /// Returns why git has failed, without credentials.

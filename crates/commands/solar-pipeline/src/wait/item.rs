@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 use serde_json::{Value, json};
-use solar_api::DeliveryGroup;
+use solar_api::{DeliveryGroup, WorkloadCounts};
+use solar_core::delivery::WorkloadState;
 use solar_core::delivery::result::DeliveryResult;
 use solar_core::reporting::wording::grouped;
 
@@ -41,7 +42,7 @@ impl Tally {
 
     fn words(self) -> &'static str {
         match self {
-            Self::Installed => "installed",
+            Self::Installed => "confirmed",
             Self::Removed => "removed",
             Self::NotConfirmed => "not confirmed",
             Self::NotAccepted => "not accepted",
@@ -60,6 +61,8 @@ pub(super) struct Item {
     pub is_untested: bool,
     /// The version of the chart that was judged.
     pub chart_version: Option<String>,
+    /// The states that the status of its Release has. People read these in place of the counts.
+    pub states: Option<WorkloadCounts>,
     pub remarks: Vec<String>,
     counts: BTreeMap<Tally, usize>,
     /// The Targets that have not confirmed the change, the worst first.
@@ -125,6 +128,9 @@ impl Item {
     pub fn lines(&self, object: &str) -> Vec<String> {
         let mut counts: Vec<_> =
             self.counts.iter().map(|(it, count)| format!("{} {}", grouped(*count), it.words())).collect();
+        if let Some(states) = self.states.filter(|it| *it != WorkloadCounts::default()) {
+            counts = vec![WorkloadState::describe(states)];
+        }
         if counts.is_empty() && self.verdict == WaitState::Done {
             counts.push("no Target is affected".to_owned());
         }
@@ -133,11 +139,16 @@ impl Item {
         let message =
             self.verdict.message().filter(|why| self.groups.iter().all(|(_, it)| cause(it) != *why));
         lines.extend(message.map(|it| format!("  {it}")));
-        for (tally, DeliveryGroup { message, count, targets, .. }) in &self.groups {
+        for (tally, group @ DeliveryGroup { message, count, targets, .. }) in &self.groups {
             let named = &targets[..targets.len().min(MAX_NAMED)];
             let rest = size(*count).saturating_sub(named.len());
             let rest = if rest > 0 { format!(" and {} more", grouped(rest)) } else { String::new() };
-            lines.push(format!("  {} on {}{rest}: {message}", tally.words(), named.join(", ")));
+            let word = match DeliveryResult::of_group(group) {
+                DeliveryResult::Offline => WorkloadState::Silent.in_words(),
+                DeliveryResult::Blocked => "blocked",
+                _ => tally.words(),
+            };
+            lines.push(format!("  {word} on {}{rest}: {message}", named.join(", ")));
         }
         lines.extend(self.remarks.iter().map(|it| format!("  {it}")));
         lines

@@ -167,6 +167,7 @@ fn delivered(view: &View<'_>, release: &CachedRelease, status: &ReleaseStatus) -
             let lacks_reports =
                 groups.iter().any(|it| DeliveryResult::of_group(it) == DeliveryResult::NotConfirmed);
             let mut item = Item::of(it.installed, groups, view.subject.has_new_access());
+            item.states = status.summary.as_ref().and_then(|it| it.workloads);
             if lacks_reports && release.rollout.is_none() {
                 item.verdict = item.verdict.and(target::without_reports(view, name));
             }
