@@ -1,15 +1,14 @@
-# For `solar-controller apply`, also with --wait. For further kinds and namespaces, see `solar-controller docs pipelines#accounts`.
+# For `solar-controller apply`, also with --wait. Apply this file with `-n NAMESPACE`.
+# For further kinds and namespaces, see `solar-controller docs pipelines#accounts`.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: solar-apply
-  namespace: fleet
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: solar-apply
-  namespace: fleet
 rules:
   # The kinds that you write.
   - apiGroups: [solar.opendefense.cloud]
@@ -33,26 +32,23 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: solar-apply
-  namespace: fleet
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: solar-apply
 subjects:
-  - {kind: ServiceAccount, name: solar-apply, namespace: fleet}
+  - {kind: ServiceAccount, name: solar-apply}
 ---
 # For `solar-controller wait`. It only reads.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: solar-follow
-  namespace: fleet
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: solar-follow
-  namespace: fleet
 rules:
   # The kinds that you write.
   - apiGroups: [solar.opendefense.cloud]
@@ -72,10 +68,9 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: solar-follow
-  namespace: fleet
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: solar-follow
 subjects:
-  - {kind: ServiceAccount, name: solar-follow, namespace: fleet}
+  - {kind: ServiceAccount, name: solar-follow}

@@ -39,7 +39,7 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// Returns the rights of an account, each as `VERB RESOURCE`.
 fn granted(account: &str) -> BTreeSet<String> {
-    let (all, mut rights) = (shipped("fleet"), BTreeSet::new());
+    let (all, mut rights) = (shipped(), BTreeSet::new());
     for binding in all.iter().filter(|it| items(&it["subjects"]).any(|it| it["name"] == account)) {
         for rule in
             all.iter().filter(|it| binding["roleRef"]["name"] == name(it)).flat_map(|it| items(&it["rules"]))

@@ -39,10 +39,10 @@ pub fn manifest(kind: &str, name: &str, spec: &str) -> String {
     )
 }
 
-/// Returns the accounts and Roles that we ship, for `namespace`.
-pub fn shipped(namespace: &str) -> Vec<Value> {
+/// Returns the accounts and Roles that we ship. They name no namespace.
+pub fn shipped() -> Vec<Value> {
     let text = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/pipeline/role.yaml")).unwrap();
-    solar_input::documents(&text.replace("namespace: fleet", &format!("namespace: {namespace}"))).unwrap()
+    solar_input::documents(&text).unwrap()
 }
 
 /// A running command.
@@ -158,7 +158,7 @@ impl Team {
             Relay::start(&cluster, &direct, &repository.outside.path().join(account))
         });
         let team = Self { repository, namespace, relays, cluster };
-        team.permit(&shipped(&team.namespace));
+        team.permit(&shipped());
         Some(team)
     }
 

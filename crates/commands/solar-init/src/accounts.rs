@@ -12,7 +12,6 @@ use solar_terminal::warning;
 
 use crate::Job;
 use crate::cluster::{Cluster, text};
-use crate::files::scalar;
 use crate::private::Private;
 
 /// The accounts for `apply` and for `wait`.
@@ -20,9 +19,13 @@ pub(crate) const ACCOUNTS: [&str; 2] = ["solar-apply", "solar-follow"];
 
 /// Returns the objects of the accounts. The Secrets come last, because Kubernetes deletes one whose account is missing.
 pub(crate) fn objects(manifests: &str, namespace: &str) -> Result<Vec<Value>, String> {
-    let mut objects = solar_input::objects(
-        &manifests.replace("namespace: fleet", &format!("namespace: {}", scalar(namespace))),
-    )?;
+    let mut objects = solar_input::objects(manifests)?;
+    for object in &mut objects {
+        object["metadata"]["namespace"] = namespace.into();
+        if let Some(account) = object.pointer_mut("/subjects/0") {
+            account["namespace"] = namespace.into();
+        }
+    }
     objects.extend(ACCOUNTS.map(|it| account::token_secret(namespace, &secret(it), it)));
     Ok(objects)
 }
