@@ -158,7 +158,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
         (
             "target",
             "/targets/fleet/lab",
-            &["Cause: TargetReport fleet/lab", "6.8.0 Failed", "Trace the delivery", "out of memory"],
+            &["Cause: TargetReport fleet/lab", "6.8.0 Failed", "trace target/fleet/lab", "out of memory"],
         ),
     ] {
         browser.open(&format!("{url}{path}"));
@@ -169,9 +169,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     patch("release web-next", r#"{"values":{"simulatedFailure":"\"><img src=x onerror=alert(1)>"}}"#);
     browser.shows(&["<img src=x onerror=alert(1)>"]);
     assert_eq!(browser.get("document.images.length"), 0);
-    browser.follow("a[href*='?trace']");
-    browser.shows(&["RenderArtifact"]);
-    browser.get("document.querySelector('.node a').focus()");
+    browser.get("document.querySelector('tbody a').focus()");
     browser.press_enter();
     browser.shows(&["What runs where"]);
     assert_eq!(browser.complaints, [""; 0]);

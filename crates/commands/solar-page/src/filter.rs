@@ -40,8 +40,7 @@ impl Filter {
             Route::Action(..) => {
                 &["revision", "stage", "target", "to", "was", "in", "check", "scope", "attempt", "reason"]
             }
-            Route::Target(_) => &["trace"],
-            Route::Manual(_) | Route::Unknown => &[],
+            Route::Target(_) | Route::Manual(_) | Route::Unknown => &[],
         };
         let mut filter = Self::default();
         for (name, value) in

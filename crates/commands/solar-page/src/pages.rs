@@ -160,7 +160,7 @@ impl Pages {
             }
             Route::Target(name) => {
                 match source.fetch(|snapshot| snapshot.tree(&Object::new("Target", name), true)).await {
-                    Ok(tree) => target::page(&source.snapshot(), name, &tree, filter, now),
+                    Ok(tree) => target::page(&source.snapshot(), name, &tree, now),
                     Err(why) => Page::missing(&format!("Target {name}"), &why),
                 }
             }
