@@ -253,21 +253,11 @@ fn has_in_name(object: &ObjectName, text: &str) -> bool {
 }
 
 fn is_selected(snapshot: &Snapshot, filter: &Filter, target: &ObjectName) -> bool {
-    let has_release = |name| {
-        snapshot
-            .cache
-            .release_bindings
-            .by(&IndexKey::Target(target.clone()))
-            .any(|it| is_named(&it.release, name))
-            // A Target that is losing the Release has no binding.
-            || snapshot.cache.targets.get(target).is_some_and(|it| it.holds.iter().any(|(held, _)| is_named(held, name)))
-    };
     filter.get("namespace").is_none_or(|it| *it == *target.namespace)
         && filter.get("name").is_none_or(|it| has_in_name(target, it))
         && filter
             .get("label")
             .is_none_or(|_| filter.has_labels(snapshot.cache.targets.get(target).map(|it| &it.labels)))
-        && filter.get("release").is_none_or(has_release)
 }
 
 /// A tile for each of the five states, and for each other standing that occurs.

@@ -13,7 +13,6 @@ use solar_core::release::CachedRelease;
 use solar_core::reporting::condition;
 use solar_core::reporting::wording::{counted, grouped};
 use solar_core::rollout::{id_in, installed, target_name};
-use solar_core::store::table::IndexKey;
 use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::Counts;
 use solar_explain::grid::{ACCEPTED, Cell, Grid};
