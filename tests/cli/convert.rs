@@ -74,6 +74,7 @@ fn nothing_is_written_if_one_cluster_cannot_be_read() {
     let folder = folder_with(&[("good.yaml", &whole), ("cut.yaml", cut), ("config", &closed.to_string())]);
     for (flags, expected) in [
         ("-f cut.yaml", "cut.yaml: a list lacks its kind"),
+        ("-f good=good.yaml", "good.yaml: HelmRelease web/web is there twice"),
         ("-f missing.yaml", "missing.yaml: "),
         ("--kubeconfig config --context closed", "context closed: "),
         ("--kubeconfig config --context unknown", "context unknown: "),

@@ -51,8 +51,8 @@ fn kustomization(name: &str, mut spec: Value) -> Value {
     object("kustomize.toolkit.fluxcd.io/v1", "Kustomization", name, spec)
 }
 
-/// Converts `objects` on each of the `clusters`, and returns the report in one line.
-fn convert_on(repository: &Repository, clusters: &[&str], objects: &[Value]) -> String {
+/// Converts `objects` on each of the `clusters` with `more` flags, and returns the report in one line.
+fn convert_on(repository: &Repository, clusters: &[&str], objects: &[Value], more: &[&str]) -> String {
     let git = object("source.toolkit.fluxcd.io/v1", "GitRepository", "git", json!({ "url": URL }));
     let list = repository.outside.path().join("list.json");
     fs::write(&list, json!({ "kind": "List", "items": ([&[git], objects].concat()) }).to_string()).unwrap();
@@ -61,13 +61,19 @@ fn convert_on(repository: &Repository, clusters: &[&str], objects: &[Value]) -> 
     // A test may put a program of its own into `bin`.
     let start =
         ["-c", r#"PATH=$PWD/bin:$PATH exec "$0" convert "$@""#, env!("CARGO_BIN_EXE_solar-controller")];
-    let report = repository
-        .output("sh", &start.into_iter().chain(flags.iter().map(String::as_str)).collect::<Vec<_>>());
+    let report = repository.output(
+        "sh",
+        &start
+            .into_iter()
+            .chain(flags.iter().map(String::as_str))
+            .chain(more.iter().copied())
+            .collect::<Vec<_>>(),
+    );
     report.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 fn convert(repository: &Repository, objects: &[Value]) -> String {
-    convert_on(repository, &["prod"], objects)
+    convert_on(repository, &["prod"], objects, &[])
 }
 
 #[track_caller]
@@ -212,6 +218,19 @@ fn the_hash_of_an_encrypted_file_restarts_pods_and_an_encrypted_secret_does_not(
 }
 
 #[test]
+fn both_sides_are_rendered_for_the_given_version_of_kubernetes() {
+    let Some(repository) = Repository::new() else { return };
+    chart(&repository, "web", &deployment("", "web"));
+    repository
+        .write("web/Chart.yaml", "apiVersion: v2\nname: web\nversion: 1.0.0\nkubeVersion: '>=1.99.0'\n");
+    let objects = [application("web", json!({}))];
+    assert_says(&convert(&repository, &objects), &[">=1.99.0"]);
+    fs::remove_dir_all(repository.root.join("fleet")).unwrap();
+    let report = convert_on(&repository, &["prod"], &objects, &["--kube-version=1.99.1"]);
+    assert_says(&report, &["Restarts: none.", "1 converted"]);
+}
+
+#[test]
 fn a_chart_that_flux_has_not_taken_again_stays() {
     let Some(repository) = Repository::new() else { return };
     chart(&repository, "web", &deployment("", "web:1"));
@@ -284,7 +303,7 @@ fn a_published_chart_is_rendered_once_for_equal_clusters_and_a_missing_chart_is_
     let counts = [&["a"][..], &["a", "b", "c"]].map(|clusters| {
         fs::write(&calls, "").unwrap();
         repository.output("rm", &["-rf", "fleet"]);
-        let report = convert_on(&repository, clusters, &objects);
+        let report = convert_on(&repository, clusters, &objects, &[]);
         assert_says(
             &report,
             &["Not compared", "has no version 1.x", "restart once: web (Deployment web)", "2 converted"],

@@ -285,9 +285,12 @@ fn two_clusters_move_in_by_the_two_scripts_and_lose_no_object() {
         eprintln!("{report}");
         assert!(report.contains("restart once:\n      podinfo (Deployment podinfo)\n"));
         assert!(
-            report.contains("Applications: 4 converted, 0 set aside, 1 left out. Releases: 4. Targets: 2.")
+            report.contains("Applications: 4 converted, 0 set aside, 1 left out. Releases: 8. Targets: 2.")
         );
         assert!(!report.contains(PASSWORD) && !team.attempt(&format!("grep -r {PASSWORD} fleet")).0);
+        let steps = team.run("cat fleet/.steps.txt");
+        let edit = "remove HelmRelease web/podinfo, HelmRepository web/podinfo (edge-1, edge-2). Look in web/podinfo.yaml";
+        assert!(steps.contains(edit), "{steps}");
         team.take_the_steps(&report, &convert);
         team.assert_refused(&convert, "has moved in already");
 

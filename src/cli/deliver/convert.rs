@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use serde_json::Value;
-use solar_build::{Access, PlainHttp};
+use solar_build::{Access, PlainHttp, parallel};
 use solar_cluster::throttling::LONGEST_WAIT;
 use solar_cluster::{Connection, explain};
 use solar_convert::{
@@ -52,7 +52,7 @@ pub struct ConvertArgs {
     /// The Target of a context or of a destination of Argo CD, if it has another name; can be repeated
     #[arg(long = "target", value_parser = target, value_name = "CLUSTER=TARGET")]
     pub targets: Vec<(String, String)>,
-    /// Give each Release that runs on this Target a first stage with it
+    /// Give each Release that runs on this Target a first stage with it. Without any stages, each cluster gets its own Releases
     #[arg(long, value_name = "TARGET")]
     pub canary: Option<String>,
     /// The oci://HOST/PATH for the printed `apply`. That host has a Registry already, so it gets none
@@ -64,6 +64,9 @@ pub struct ConvertArgs {
     /// Confirm that no other cluster reads the same files in git. Steps that remove applications from a parent need this
     #[arg(long)]
     pub all_clusters: bool,
+    /// The version of Kubernetes to render for, such as 1.33.2; a recent one by default
+    #[arg(long, value_name = "VERSION")]
+    pub kube_version: Option<String>,
     /// How long one call of Helm, kustomize or git may take
     #[arg(long, default_value = "2m", value_parser = duration, value_name = "DURATION")]
     pub timeout: Duration,
@@ -119,7 +122,7 @@ pub fn run(args: &ConvertArgs) -> Result<(), String> {
     for cluster in &mut clusters {
         cluster.kubeconfig.clone_from(&args.kubeconfig);
     }
-    let conversion = solar_convert::convert_with(&clusters, &options, &Local, Some(&tools(args)))?;
+    let conversion = solar_convert::convert(&clusters, &options, &Local, Some(&tools(args)))?;
     let (old, releases) =
         (left_over(&args.output, &args.output, &conversion.files), args.output.join("releases"));
     let applied: Vec<_> =
@@ -146,7 +149,7 @@ fn tools(args: &ConvertArgs) -> Tools<'_> {
     Tools {
         rendering: Rendering {
             sample: None,
-            kube_version: None,
+            kube_version: args.kube_version.as_deref(),
             api_versions: &[],
             plain_http: args.plain_http,
             timeout: args.timeout,
@@ -163,19 +166,27 @@ fn read(args: &ConvertArgs) -> Result<Vec<Cluster>, String> {
         let found = connect.open().and_then(|it| it.runtime.block_on(list(&it, context)));
         clusters.insert(context.clone(), found.map_err(|why| format!("context {context}: {why}"))?);
     }
-    for argument in &args.files {
-        let stem = || Path::new(argument).file_stem().and_then(|it| it.to_str()).unwrap_or_default();
-        let named = argument.split_once('=').filter(|_| !Path::new(argument).is_file());
-        let (context, file) = named.unwrap_or_else(|| (stem(), argument));
-        if context.is_empty() || context == "-" {
-            return Err(format!("{file}: name its context, as in -f prod={file}"));
-        }
-        let cluster = clusters.entry(context.to_owned()).or_insert_with(|| Cluster::new(context));
-        solar_input::text(Path::new(file))
-            .and_then(|it| cluster.add_file(&it))
-            .map_err(|why| format!("{file}: {why}"))?;
+    for saved in parallel::map(&args.files, |it| read_file(it)) {
+        let (context, file, part) = saved?;
+        let cluster = clusters.entry(context).or_insert_with_key(|it| Cluster::new(it));
+        cluster.append(part).map_err(|why| format!("{file}: {why}"))?;
     }
     Ok(clusters.into_values().collect())
+}
+
+/// Returns the context, the file and the objects for an `argument` of `--filename`.
+fn read_file(argument: &str) -> Result<(String, String, Cluster), String> {
+    let stem = || Path::new(argument).file_stem().and_then(|it| it.to_str()).unwrap_or_default();
+    let named = argument.split_once('=').filter(|_| !Path::new(argument).is_file());
+    let (context, file) = named.unwrap_or_else(|| (stem(), argument));
+    if context.is_empty() || context == "-" {
+        return Err(format!("{file}: name its context, as in -f prod={file}"));
+    }
+    let mut cluster = Cluster::new(context);
+    solar_input::text(Path::new(file))
+        .and_then(|it| cluster.add_file(&it))
+        .map_err(|why| format!("{file}: {why}"))?;
+    Ok((context.to_owned(), file.to_owned(), cluster))
 }
 
 /// Reads each kind in the first version that serves it. Only discovery can show that a kind is not installed.
@@ -274,6 +285,11 @@ fn left_over(output: &Path, folder: &Path, files: &[File]) -> Vec<PathBuf> {
     found
 }
 
+/// Returns the result of a call of git, unless it fails.
+fn block_on<T, E>(call: impl Future<Output = Result<T, E>>) -> Option<T> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?.block_on(call).ok()
+}
+
 /// The file system and git of this machine.
 struct Local;
 
@@ -292,16 +308,14 @@ impl Disk for Local {
     }
 
     fn commit(&self, folder: &Path) -> Option<String> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
-        runtime.block_on(Git::at(folder).head()).ok()?
+        block_on(Git::at(folder).head())?
     }
 
     fn changes(&self, folder: &Path, commit: &str) -> Option<Changes> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().ok()?;
         let git = Git::at(folder);
-        let commit = runtime.block_on(git.resolve(commit)).ok()??;
+        let commit = block_on(git.resolve(commit))??;
         let list = |arguments: &[&str]| -> Option<Vec<_>> {
-            let names = runtime.block_on(git.run(arguments)).ok()?;
+            let names = block_on(git.run(arguments))?;
             Some(
                 String::from_utf8_lossy(&names)
                     .split_terminator('\0')
@@ -318,11 +332,8 @@ impl Disk for Local {
     }
 
     fn has_edits_since_version(&self, folder: &Path) -> bool {
-        let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_all().build() else {
-            return false;
-        };
         let git = Git::at(folder);
-        let last = |path| runtime.block_on(git.ask(&["log", "-1", "--format=%H", "--", path])).ok().flatten();
+        let last = |path| block_on(git.ask(&["log", "-1", "--format=%H", "--", path])).flatten();
         last(".") != last("Chart.yaml")
     }
 }

@@ -6,7 +6,6 @@ use solar_core::reporting::escape::word;
 
 use crate::Options;
 use crate::application::{Application, Kind};
-use crate::checkout::relative;
 use crate::dropped::{needs_helm, until_dropped, until_unnamed};
 use crate::family::{ancestors, going_children};
 use crate::json::text;
@@ -66,14 +65,14 @@ fn has_new_commit(all: &[Application<'_>], at: usize, options: &Options) -> Opti
     let is_needed = !going_children(all, at).is_empty()
         && !fetched.commit.is_empty()
         && ancestors(all, at).iter().all(is_here);
-    let folder = relative(&options.directory, &fetched.root);
+    let folder = options.show(&fetched.root);
     is_needed.then(|| format!("has_new_commit {} {}", word(&folder), word(&fetched.commit)))
 }
 
 /// Returns the call that waits until the source of `parent` has the commit of its checkout.
 fn until_fetched(parent: &Application<'_>, options: &Options) -> Option<String> {
     let fetched = parent.fetched.as_ref()?;
-    let start = [relative(&options.directory, &fetched.root), fetched.field.to_owned()];
+    let start = [options.show(&fetched.root), fetched.field.to_owned()];
     Some(call(parent.home, "until_fetched", start.into_iter().chain(address(fetched.object))))
 }
 

@@ -98,14 +98,6 @@ pub(crate) enum Verdict {
     NotCompared(String),
 }
 
-impl Verdict {
-    /// Returns the workloads that are known to restart.
-    pub fn restarts(&self) -> impl Iterator<Item = &String> {
-        let workloads = if let Self::Restarts(workloads) = self { Some(workloads) } else { None };
-        workloads.into_iter().flatten()
-    }
-}
-
 /// The object that tells which commit the old tool has fetched.
 pub(crate) struct Fetched<'a> {
     pub object: &'a Object,
@@ -202,6 +194,12 @@ impl<'a> Application<'a> {
     /// Returns whether `entries` come from the status. Those from files lack what kustomize or Helm adds.
     pub fn has_inventory(&self) -> bool {
         self.scan.as_ref().is_none_or(|it| !Rc::ptr_eq(&it.entries, &self.entries))
+    }
+
+    /// Returns its files that declare or patch `object`, which is an application or a source.
+    pub fn files_of(&self, object: &Object) -> impl Iterator<Item = &PathBuf> + use<'_> {
+        let key = [object.kind.clone(), object.name.clone()];
+        self.scan.as_ref().and_then(|it| it.declared.get(&key)).into_iter().flatten()
     }
 
     pub fn set_aside(&mut self, why: impl Into<String>) {

@@ -32,7 +32,7 @@ pub(crate) fn write(moved: &Move<'_>, settings: &Settings<'_>, unchanged: Vec<St
     let stops = [
         stopping(above.iter().copied().collect()),
         staying.iter().flat_map(|it| protection::of_data(all, *it)).collect(),
-        protection::of_children(all, above),
+        protection::of_children(moved),
         stopping(going.difference(above).copied().collect()),
     ];
     let mut seen = BTreeSet::new();

@@ -22,13 +22,9 @@ pub trait Disk {
     /// Returns the commit that `folder` has checked out, with `-dirty` appended if tracked files differ from it.
     fn commit(&self, folder: &Path) -> Option<String>;
     /// Returns how the files below `folder` differ from `commit`, or `None` if git cannot tell.
-    fn changes(&self, _folder: &Path, _commit: &str) -> Option<Changes> {
-        None
-    }
+    fn changes(&self, folder: &Path, commit: &str) -> Option<Changes>;
     /// Returns whether the last commit that changed `folder` has left its `Chart.yaml` alone.
-    fn has_edits_since_version(&self, _folder: &Path) -> bool {
-        false
-    }
+    fn has_edits_since_version(&self, folder: &Path) -> bool;
 }
 
 /// The checkout of a source.
@@ -103,7 +99,7 @@ impl<'a> Checkouts<'a> {
             return None;
         };
         let folder = &self.options.repositories[at].folder;
-        let shown = relative(&self.options.directory, folder);
+        let shown = self.options.show(folder);
         let followed = format!("{url}#{}", if revision.is_empty() { "HEAD" } else { revision });
         application.inputs.extend(
             match (snapshot::is_fixed(revision), self.options.output.starts_with(folder)) {
@@ -122,15 +118,16 @@ impl<'a> Checkouts<'a> {
         let folder = inside(root, root, path)?;
         match self.disk.list(&folder) {
             Some(_) => Ok(folder),
-            None => {
-                Err(format!("The folder {} is missing. Check out what the cluster runs", self.show(&folder)))
-            }
+            None => Err(format!(
+                "The folder {} is missing. Check out what the cluster runs",
+                self.options.show(&folder)
+            )),
         }
     }
 
     /// Records that the old tool would start to read `path` if it existed.
     pub fn note_optional(&self, application: &mut Application<'_>, path: &Path) {
-        application.inputs.insert((Input::OptionalFile, self.show(path)));
+        application.inputs.insert((Input::OptionalFile, self.options.show(path)));
     }
 
     pub fn has(&self, folder: &Path, name: &str) -> bool {
@@ -151,10 +148,6 @@ impl<'a> Checkouts<'a> {
             .borrow_mut()
             .entry(folder.to_owned())
             .or_insert_with(|| self.disk.has_edits_since_version(folder))
-    }
-
-    pub fn show(&self, path: &Path) -> String {
-        relative(&self.options.directory, path)
     }
 }
 

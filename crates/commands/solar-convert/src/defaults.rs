@@ -8,9 +8,8 @@ use solar_build::defaults::{FILE, KIND, combine};
 use solar_input::documents;
 
 use crate::application::Application;
-use crate::checkout::relative;
 use crate::json::{fields, is_set, items, text};
-use crate::layout::Entries;
+use crate::report::Entries;
 use crate::{Disk, Options};
 
 #[derive(Debug, Default)]
@@ -29,7 +28,7 @@ impl Defaults {
         let read = |folder: &Path| {
             let file = folder.join(FILE);
             let found = documents(&disk.text(&file)?).ok()?.into_iter().find(|it| it["kind"] == KIND);
-            Some((relative(&options.directory, &file), found?["spec"].take()))
+            Some((options.show(&file), found?["spec"].take()))
         };
         let mut found = Vec::new();
         for folder in options.output.join("releases").ancestors() {

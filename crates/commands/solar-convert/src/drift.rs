@@ -5,7 +5,7 @@
 //! of its checkout. No file of the cluster's commit names a new file, so that only counts where a tool would find it by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use solar_core::reporting::escape::word;
 
@@ -67,11 +67,10 @@ fn places<'a>(application: &'a Application<'_>) -> impl Iterator<Item = &'a Path
 ///
 /// Only the checkouts that [`guards`] must check again stay in `running`.
 pub(crate) fn check(all: &mut [Application<'_>], disk: &dyn Disk, options: &Options) {
-    let show = |path: &Path| relative(&options.directory, path);
     let mut relations = BTreeMap::new();
     for application in all {
         for running in std::mem::take(&mut application.running) {
-            let (folder, commit) = (show(&running.root), &running.commit);
+            let (folder, commit) = (options.show(&running.root), &running.commit);
             match relations.entry(running.clone()).or_insert_with_key(|it| relation(it, disk, options)) {
                 Relation::Known(Changes { edited, new }) => {
                     let found = new.iter().find(|file| places(application).any(|it| file.starts_with(it)));
@@ -84,7 +83,7 @@ pub(crate) fn check(all: &mut [Application<'_>], disk: &dyn Disk, options: &Opti
                         "Your checkout differs from what {} runs, as in {}. The Release could deliver that change with the move. \
                          Check out the cluster's commit, or wait until the cluster has yours",
                         application.target,
-                        show(file)
+                        options.show(file)
                     ));
                 }
                 Relation::Other(own) => {
@@ -119,7 +118,7 @@ pub(crate) fn guards(all: &[Application<'_>], options: &Options) -> Vec<String> 
         let own =
             if options.output.starts_with(root) { options.output.clone() } else { root.join(SUBMODULES) };
         let paths = [&own].into_iter().chain(places).map(|it| relative(root, it));
-        let arguments = [relative(&options.directory, root), commit.clone()].into_iter().chain(paths);
+        let arguments = [options.show(root), commit.clone()].into_iter().chain(paths);
         arguments.fold("same_files".to_owned(), |text, it| text + " " + &word(&it))
     };
     checkouts.into_iter().map(call).collect()

@@ -4,19 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::json;
 
-use crate::application::{Application, Fate, Kind};
+use crate::application::{Application, Content, Fate, Kind};
 use crate::input::{HELM, KUSTOMIZE};
 use crate::json::{is_set, items, text, text_or};
 use crate::names::without_target;
+use crate::provenance::declaring_files;
 use crate::scan::{Entry, Sign};
 
 /// Begins the note for an obstacle that `--accept` has overruled.
 pub(crate) const ACCEPTED: &str = "Accepted: ";
-/// The end of the reason for a parent that only stays because of a child.
-pub(crate) const CHILD_STAYS: &str = "which stays. Move that first";
-/// The same for an application that stays because it stays on another cluster.
-pub(crate) const STAYS_ELSEWHERE: &str =
-    "which would uninstall it if both share its file in git. Move it on all clusters together";
 
 /// The indexes of the applications on one cluster, by kind and name.
 type Index<'a> = BTreeMap<(&'a str, Kind), BTreeMap<&'a str, Vec<usize>>>;
@@ -131,6 +127,12 @@ pub(crate) fn going_children(all: &[Application<'_>], parent: usize) -> BTreeSet
     all[parent].children.iter().copied().filter(|it| all[*it].fate.goes()).collect()
 }
 
+/// Returns whether the edit in git takes the children that go out of `parent`. A set or a published chart that goes leaves no file of them.
+pub(crate) fn is_edited(parent: &Application<'_>) -> bool {
+    !parent.fate.goes()
+        || parent.kind != Kind::ApplicationSet && !matches!(parent.content, Some(Content::Published(_)))
+}
+
 /// Returns all that `next` leads to from `start`, without `start`.
 pub(crate) fn reach(start: usize, next: impl Fn(usize) -> Vec<usize>) -> BTreeSet<usize> {
     let (mut found, mut open) = (BTreeSet::new(), vec![start]);
@@ -194,8 +196,13 @@ fn held_back(
     accepted: &BTreeSet<String>,
     readers: &BTreeMap<usize, String>,
 ) -> Vec<(usize, String)> {
-    let (mut staying, mut namesakes) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
-    for it in all.iter().filter(|it| !it.fate.goes() && it.fate != Fate::IsOurs && !it.parents.is_empty()) {
+    let (mut staying, mut namesakes, mut files) =
+        (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+    let stays = |it: &Application<'_>| !it.fate.goes() && it.fate != Fate::IsOurs && !it.parents.is_empty();
+    for (at, it) in all.iter().enumerate().filter(|it| stays(it.1)) {
+        files.extend(
+            declaring_files(all, at).into_iter().map(|file| ((file, it.kind, &it.object.name), it.object)),
+        );
         staying.entry(&it.name).or_insert(&it.target);
         namesakes.entry((it.kind, without_target(it))).or_default().push(it);
     }
@@ -206,23 +213,32 @@ fn held_back(
         let mut found = namesakes.get(&(own.kind, without_target(own)))?.iter();
         found.find(|it| !is_on(own, &it.target) && !is_on(it, &own.target)).map(|it| &it.target)
     };
-    let reason = |at: usize, it: &Application<'_>| {
+    let reason = |at: usize| {
+        let it = &all[at];
         if let Some(child) = it.children.iter().map(|it| &all[*it]).find(|it| !it.fate.goes()) {
-            return Some(format!("It creates {}, {CHILD_STAYS}", child.object.title()));
+            return Some(format!("It creates {}, which stays. Move that first", child.object.title()));
         }
         if let Some(target) =
             staying.get(&it.name).copied().or_else(|| twin(it)).filter(|_| !it.parents.is_empty())
         {
-            return Some(format!("It stays on {target}, {STAYS_ELSEWHERE}"));
+            return Some(format!(
+                "It stays on {target}, which would uninstall it if both share its file in git. Move it on all clusters together"
+            ));
         }
-        let needs_edit = it.parents.iter().any(|it| !all[*it].fate.goes());
-        let reader = readers.get(&at).filter(|_| needs_edit && !accepted.contains(&it.name))?;
+        if let Some(other) =
+            declaring_files(all, at).into_iter().find_map(|file| files.get(&(file, it.kind, &it.object.name)))
+        {
+            return Some(format!(
+                "Its file also declares {}, which stays. Move both together",
+                other.title()
+            ));
+        }
+        let reader = readers.get(&at).filter(|_| !accepted.contains(&it.name))?;
         Some(format!(
             "The Kustomization in {reader} also reads its file, for a cluster that would uninstall it. Pass that cluster, too"
         ))
     };
-    let going = all.iter().enumerate().filter(|it| it.1.fate.goes());
-    going.filter_map(|(at, it)| Some((at, reason(at, it)?))).collect()
+    (0..all.len()).filter(|it| all[*it].fate.goes()).filter_map(|at| Some((at, reason(at)?))).collect()
 }
 
 /// Two owners would take an object from each other, and one could delete it. Helm never deletes Namespaces and CRDs here.

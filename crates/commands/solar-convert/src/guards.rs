@@ -6,19 +6,27 @@ use serde_json::Value;
 
 use crate::Options;
 use crate::application::{Application, Fate, Kind};
+use crate::family::is_edited;
 use crate::input::Object;
 use crate::json::{is_set, items};
 use crate::kubectl::{Batch, SKIP_RECONCILE, batches};
+use crate::leftover::Source;
 use crate::script::call;
 
 /// Returns why the edit in git could uninstall a workload, each with what to do. There are no steps until this is empty.
-pub(crate) fn missing(all: &[Application<'_>], options: &Options) -> BTreeSet<String> {
+pub(crate) fn missing(
+    all: &[Application<'_>],
+    sources: &[Source<'_>],
+    options: &Options,
+) -> BTreeSet<String> {
     let losing = || all.iter().filter(|it| it.children.iter().any(|it| all[*it].fate.goes()));
     // After an incomplete edit, a parent creates a set again, and the corrected edit prunes it.
     let returns =
         |it: &&Application<'_>| it.kind == Kind::ApplicationSet && !(it.fate.goes() && it.parents.is_empty());
     let mut found: BTreeSet<_> = losing().filter(returns).flat_map(|it| dangers(all, it)).collect();
-    let clusters: BTreeSet<_> = losing().filter(|it| !it.fate.goes()).map(|it| &*it.home.name).collect();
+    let edited =
+        losing().filter(|it| is_edited(it)).chain(sources.iter().filter_map(|it| Some(&all[it.parent?])));
+    let clusters: BTreeSet<_> = edited.map(|it| &*it.home.name).collect();
     if !clusters.is_empty() && !options.all_clusters {
         found.insert(format!(
             "The steps remove applications from git, and protect them only on {}. Any other cluster that reads the same files \

@@ -45,6 +45,11 @@ impl Object {
         format!("{} {}/{}", self.kind, self.namespace, self.name)
     }
 
+    /// Returns its kind, its namespace and its name.
+    pub fn key(&self) -> [&str; 3] {
+        [&self.kind, &self.namespace, &self.name]
+    }
+
     /// Returns the name of its resource for kubectl.
     pub fn resource(&self) -> String {
         let resource = KINDS.iter().find(|it| it.1 == self.kind).map_or("", |it| it.2);
@@ -142,8 +147,19 @@ impl Cluster {
             return Err(format!("{kind} {namespace}/{name} has no spec"));
         }
         trim(&mut metadata, &mut status);
-        let key = [kind.clone(), namespace.clone(), name.clone()];
-        match self.objects.insert(key, Object { group, kind, namespace, name, metadata, spec, status }) {
+        self.insert(Object { group, kind, namespace, name, metadata, spec, status })
+    }
+
+    /// Adds the objects of `other`.
+    ///
+    /// # Errors
+    /// If one is there already.
+    pub fn append(&mut self, other: Self) -> Result<(), String> {
+        other.objects.into_values().try_for_each(|it| self.insert(it))
+    }
+
+    fn insert(&mut self, object: Object) -> Result<(), String> {
+        match self.objects.insert(object.key().map(str::to_owned), object) {
             Some(twin) => {
                 Err(format!("{} is there twice: give each cluster a file of its own", twin.title()))
             }

@@ -7,11 +7,15 @@ use solar_input::documents;
 
 use crate::application::{Application, Content, Fate, Kind, Origin};
 use crate::checkout::Checkouts;
+use crate::generated::has_hash;
 use crate::helm_release::inventory;
 use crate::input::SOURCE;
 use crate::json::{is_set, items, put, text, text_or};
 use crate::scan::{Entry, Reader, Scan, Sign};
 use crate::{fields, metadata, overlay, sources, variables, waiting};
+
+/// The kinds of sources that a Release delivers even where it leaves out the applications beside them.
+pub(crate) const DELIVERED_SOURCES: [&str; 2] = ["GitRepository", "Bucket"];
 
 pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts<'_>) {
     let object = application.object;
@@ -172,13 +176,7 @@ fn note_renamed_secrets(application: &mut Application<'_>, scan: &Scan) {
     }
     for name in &scan.encrypted_generators {
         // Another kustomization may have turned the hash off, or have removed the Secret.
-        let is_hashed = |it: &Entry| {
-            it.kind == "Secret"
-                && it
-                    .name
-                    .rsplit_once('-')
-                    .is_some_and(|(start, hash)| start.contains(name) && hash.len() == 10)
-        };
+        let is_hashed = |it: &Entry| it.kind == "Secret" && it.name.contains(name) && has_hash(&it.name);
         if Rc::ptr_eq(&application.entries, &scan.entries) || application.entries.iter().any(is_hashed) {
             application.note(format!(
                 "The generated Secret {name} gets another hash in its name, so Pods that use it restart. The old Secret stays: delete it afterwards"
@@ -201,7 +199,7 @@ fn removed_kinds(application: &Application<'_>) -> Vec<(String, String)> {
         return Vec::new();
     }
     let is_removed = |it: &&Entry| {
-        it.installer().is_some() || it.group == SOURCE && !["GitRepository", "Bucket"].contains(&&*it.kind)
+        it.installer().is_some() || it.group == SOURCE && !DELIVERED_SOURCES.contains(&&*it.kind)
     };
     let mut kinds: Vec<_> =
         application.entries.iter().filter(is_removed).map(|it| (it.group.clone(), it.kind.clone())).collect();

@@ -6,11 +6,11 @@
 //! | --- | --- |
 //! | read the objects and the checkouts | `input`, `progress`, `checkout`, `scan`, `variables` |
 //! | translate each object | `fields`, `sources`, `helm_release`, `kustomization`, `argo`, `source_type`, `parameters`, `overlay`, `metadata`, `waiting` |
-//! | decide what moves | `family`, `unread`, `order` |
+//! | decide what moves | `family`, `generated`, `unread`, `order`, `leftover` |
 //! | name the applications | `identity`, `earlier`, `names` |
 //! | merge the clusters | `releases`, `values`, `provenance`, `defaults`, `registries` |
 //! | compare both sides | `render` |
-//! | print | `output`, `report`, `snapshot`, `layout`, `steps`, `edit` |
+//! | print | `output`, `report`, `snapshot`, `steps`, `edit` |
 //! | write the scripts | `before`, `after`, `script`, `guards`, `protection`, `dropped`, `kubectl`, and the functions in `shell/` |
 
 mod after;
@@ -25,6 +25,7 @@ mod earlier;
 mod edit;
 mod family;
 pub mod fields;
+mod generated;
 mod guards;
 mod helm_release;
 mod identity;
@@ -32,7 +33,7 @@ mod input;
 mod json;
 mod kubectl;
 mod kustomization;
-mod layout;
+mod leftover;
 mod metadata;
 mod names;
 mod order;
@@ -58,7 +59,7 @@ mod variables;
 mod waiting;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use self::application::{Application, Fate, Kind};
 use self::checkout::Checkouts;
@@ -69,7 +70,7 @@ use self::earlier::Earlier;
 pub use self::input::{Cluster, KINDS};
 pub use self::names::slug;
 pub use self::output::{File, Write, is_own};
-use self::releases::Setting;
+use self::releases::{Merging, Setting};
 pub use self::render::Tools;
 
 /// The label of a Target that has the name of its cluster.
@@ -103,6 +104,11 @@ impl Options {
     fn target(&self, cluster: &str) -> String {
         self.targets.get(cluster).cloned().unwrap_or_else(|| slug(cluster, 63))
     }
+
+    /// Returns `path` as seen from the working directory. A relative path starts at the output.
+    fn show(&self, path: impl AsRef<Path>) -> String {
+        checkout::relative(&self.directory, &self.output.join(path))
+    }
 }
 
 /// The result of a conversion.
@@ -110,25 +116,17 @@ impl Options {
 pub struct Conversion {
     /// The files for the output folder.
     pub files: Vec<File>,
-    /// The counts, all that differs, and the steps. Each command is on a line that starts with `  $ `.
+    /// What needs attention, the counts, and the steps. Each command is on a line that starts with `  $ `.
     pub report: String,
 }
 
-/// Like [`convert_with`], but it renders nothing. So no application is compared.
-///
-/// # Errors
-/// The same.
-pub fn convert(clusters: &[Cluster], options: &Options, disk: &dyn Disk) -> Result<Conversion, String> {
-    convert_with(clusters, options, disk, None)
-}
-
-/// Converts the applications of all `clusters`, and compares both sides of each with the `tools`.
+/// Converts the applications of all `clusters`, and compares both sides of each with the `tools`, if there are any.
 /// The result does not depend on the order of clusters or objects.
 ///
 /// # Errors
 /// If two clusters would share a Target, if an option names something that the clusters do not have, or if the steps
 /// of an earlier run have changed the clusters.
-pub fn convert_with(
+pub fn convert(
     clusters: &[Cluster],
     options: &Options,
     disk: &dyn Disk,
@@ -139,7 +137,7 @@ pub fn convert_with(
     progress::check(&clusters, options, disk)?;
     let checkouts = Checkouts::new(disk, options, sources::revisions(&clusters));
     let mut applications = Vec::new();
-    for cluster in clusters {
+    for cluster in &clusters {
         for object in cluster.objects() {
             let Some(kind) = Kind::of(&object.group, &object.kind) else { continue };
             let mut application = Application::new(cluster, object, kind, options);
@@ -156,32 +154,38 @@ pub fn convert_with(
     names::check_targets(&applications, options)?;
     progress::check_output(&applications, options, disk)?;
     family::link(&mut applications);
+    generated::check(&mut applications);
     let groups = identity::groups(&applications, &checkouts, options);
     let earlier = Earlier::find(&applications, &groups, options, disk);
     names::assign(&mut applications, &groups, &earlier);
-    let setting = Setting { options, defaults: &Defaults::find(options, disk), earlier: &earlier };
+    let defaults = &Defaults::find(options, disk);
+    let setting = Setting { options, defaults, earlier: &earlier, merging: Merging::of(options, defaults) };
     if let Some(name) = options.accepted.iter().find(|name| !applications.iter().any(|it| it.name == **name))
     {
         return Err(format!("--accept names {name}, but no application has that name"));
     }
-    let readers = unread::readers(&applications, &checkouts, options);
+    let shared = unread::shared_files(&applications, &checkouts, options);
+    let readers = unread::readers(&applications, &shared, options);
     family::decide(&mut applications, &options.accepted, &readers);
     if render::judge(&mut applications, &setting, disk, tools) {
         family::decide(&mut applications, &options.accepted, &readers);
     }
-    provenance::trace(&mut applications, disk);
+    if setting.merging != Merging::Never {
+        provenance::trace(&mut applications, disk);
+    }
     let waiters = order::translate(&mut applications);
     kustomization::note_lost_health_rules(&mut applications);
-    registries::note_conflicts(&mut applications, options);
+    let hosts = registries::merge(&mut applications, options);
     let moving: Vec<_> = applications.iter().filter(|it| it.fate == Fate::Moves).collect();
     let aside: Vec<_> = applications.iter().filter(|it| it.fate == Fate::SetAside).collect();
     let mut releases = releases::files(&moving, &aside, &setting);
     let names: Vec<_> = releases.names.values().flatten().cloned().collect();
     let mut files = std::mem::take(&mut releases.files);
     files.extend(earlier::record(&applications, &groups, &releases.names, options));
-    files.extend(registries::files(&moving, options));
-    let (steps, scripts) = steps::write(&applications, &waiters, &names, setting.defaults, options);
-    let (report, whole) = report::write(&applications, &releases, setting.defaults, &steps, options);
+    files.extend(registries::files(hosts, &moving, options));
+    let sources = leftover::sources(&clusters, &applications, &shared, &readers);
+    let (steps, scripts) = steps::write(&applications, &waiters, &sources, &names, &setting);
+    let (report, whole) = report::write(&clusters, &applications, &releases, &steps, &setting);
     files.extend(scripts.into_iter().chain([whole]));
     Ok(Conversion { files, report })
 }

@@ -3,7 +3,8 @@
 use std::path::PathBuf;
 
 use serde_json::{Value, json};
-use solar_build::Object;
+use solar_build::output::stream;
+use solar_build::{Object, parallel};
 
 use crate::Options;
 use crate::names::digest;
@@ -39,10 +40,10 @@ pub enum Write {
 
 impl File {
     pub(crate) fn new(path: PathBuf, comments: &[String], documents: &[Value]) -> Self {
-        let objects: Vec<_> =
-            documents.iter().map(|it| Object { value: it.clone(), ..Object::default() }).collect();
+        let texts =
+            parallel::map(documents, |it| stream(&[Object { value: it.clone(), ..Object::default() }]));
         let lines = comments.iter().flat_map(|it| ["# ".to_owned(), one_line(it), "\n".to_owned()]);
-        Self::text(path, &(lines.collect::<String>() + &solar_build::output::stream(&objects)))
+        Self::text(path, &lines.chain(texts).collect::<String>())
     }
 
     pub(crate) fn text(path: PathBuf, body: &str) -> Self {

@@ -3,7 +3,6 @@
 use solar_input::documents;
 
 use crate::application::{Application, Kind};
-use crate::checkout::relative;
 use crate::input::{Cluster, Object};
 use crate::kubectl::{SKIP_RECONCILE, arguments};
 use crate::output::{BEFORE, STEPS, TARGETS, is_own, one_line};
@@ -31,7 +30,7 @@ pub(crate) fn check(clusters: &[&Cluster], options: &Options, disk: &dyn Disk) -
     for name in objects().filter_map(|it| it.1.release()) {
         let file = options.output.join("releases").join(format!("{}.yaml", slug(name, 63)));
         if disk.text(&file).is_some_and(|it| is_own(&it)) {
-            let file = relative(&options.directory, &file);
+            let file = options.show(&file);
             return Err(format!(
                 "{file} has moved in already, so nothing is written: choose another --output"
             ));
@@ -45,7 +44,7 @@ pub(crate) fn check(clusters: &[&Cluster], options: &Options, disk: &dyn Disk) -
             return Err(one_line(&format!(
                 "the steps of an earlier run have deleted an ApplicationSet, so nothing is written: finish the steps in {STEPS}, \
                  or run {BEFORE} with --undo. If you have taken them back by hand, delete {}",
-                relative(&options.directory, &folder)
+                options.show(&folder)
             )));
         }
     }
@@ -66,7 +65,7 @@ pub(crate) fn check_output(
         Some(name) => Err(one_line(&format!(
             "{} has Releases for the Target {name}, which this run lacks, so nothing is written: pass that cluster, too, \
              or delete the earlier result if nothing has moved in",
-            relative(&options.directory, &options.output)
+            options.show(&options.output)
         ))),
         None => Ok(()),
     }

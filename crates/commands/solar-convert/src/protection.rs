@@ -8,6 +8,7 @@ use crate::input::{Cluster, Object};
 use crate::kubectl::{batches, is_name};
 use crate::scan::Sign;
 use crate::script::call;
+use crate::steps::Move;
 
 /// Returns the annotation that keeps a parent of `kind` from pruning an object. An ApplicationSet has none.
 fn annotation(kind: Kind) -> Option<&'static str> {
@@ -34,11 +35,9 @@ fn resource(kind: &str) -> String {
 /// Returns the calls that protect the objects [with data](WITH_DATA) of the parent `at`.
 pub(crate) fn of_data(all: &[Application<'_>], at: usize) -> Vec<String> {
     let parent = &all[at];
-    let Some((annotation, child)) = annotation(parent.kind).zip(parent.children.first()) else {
-        return Vec::new();
-    };
+    let Some(annotation) = annotation(parent.kind) else { return Vec::new() };
     // The parent may be on another cluster than its objects.
-    let cluster = all[*child].home;
+    let cluster = parent.children.first().map_or(parent.home, |it| all[*it].home);
     if parent.entries.is_empty() || !parent.has_inventory() {
         return vec![of_unlisted_data(parent, cluster, annotation)];
     }
@@ -75,10 +74,11 @@ pub(crate) fn needs_edit(parent: &Application<'_>) -> bool {
     parent.kind == Kind::Application && has_data && may_have_options
 }
 
-/// Returns the calls that protect all children of each parent that loses a child. Children often share a file.
-pub(crate) fn of_children(all: &[Application<'_>], above: &BTreeSet<usize>) -> Vec<String> {
+/// Returns the calls that protect all children of each parent that loses a child or a source. They often share a file.
+pub(crate) fn of_children(Move { all, above, sources, .. }: &Move<'_>) -> Vec<String> {
     let mut protected = BTreeMap::<_, BTreeSet<usize>>::new();
-    for parent in above.iter().filter(|it| !going_children(all, **it).is_empty()).map(|it| &all[*it]) {
+    let losing = above.iter().copied().filter(|it| !going_children(all, *it).is_empty());
+    for parent in losing.chain(sources.iter().filter_map(|it| it.parent)).map(|it| &all[it]) {
         let Some(annotation) = annotation(parent.kind) else { continue };
         let is_deleted = |it: &usize| all[*it].kind == Kind::ApplicationSet && above.contains(it);
         protected.entry(annotation).or_default().extend(parent.children.iter().filter(|it| !is_deleted(it)));

@@ -63,9 +63,8 @@ fn source(all: &[Application<'_>], at: usize) -> BTreeSet<String> {
 }
 
 /// Returns the files in which the parents of `at` declare or patch it.
-fn declaring_files<'a>(all: &'a [Application<'_>], at: usize) -> BTreeSet<&'a PathBuf> {
-    let key = [all[at].object.kind.clone(), all[at].object.name.clone()];
-    all[at].parents.iter().filter_map(|it| all[*it].scan.as_ref()?.declared.get(&key)).flatten().collect()
+pub(crate) fn declaring_files<'a>(all: &'a [Application<'_>], at: usize) -> BTreeSet<&'a PathBuf> {
+    all[at].parents.iter().flat_map(|it| all[*it].files_of(all[at].object)).collect()
 }
 
 /// Returns the values that a file or a template for all `members` spells out, and that no other file sets again.

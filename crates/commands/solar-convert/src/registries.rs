@@ -12,70 +12,52 @@ use crate::{LABEL, Options, names, sources};
 
 pub(crate) const FILE: &str = "registries.yaml";
 
-/// Names the applications whose source has other settings than the Registry that stands for all sources on its host.
-pub(crate) fn note_conflicts(all: &mut [Application<'_>], options: &Options) {
+/// The spec of the Registry for each host, and the Targets that pull from it.
+type Hosts = BTreeMap<String, (Value, BTreeSet<String>)>;
+
+/// Gives each host one Registry, in which the last source wins. Names the applications whose source has other settings.
+pub(crate) fn merge(all: &mut [Application<'_>], options: &Options) -> Hosts {
     let own = options.push.as_deref().map(sources::registry).unwrap_or_default();
-    let mut moving: Vec<_> = all.iter_mut().filter(|it| it.fate == Fate::Moves).collect();
-    // As in `files`, the last source wins.
-    let mut chosen = BTreeMap::new();
-    for spec in moving.iter().filter_map(|it| it.registry.as_ref()) {
-        for (key, value) in spec.as_object().into_iter().flatten() {
-            chosen.insert((text(&spec["hostname"]).to_owned(), key.clone()), value.clone());
-        }
-    }
-    for application in &mut moving {
+    let mut hosts = Hosts::new();
+    for application in all.iter_mut().rev().filter(|it| it.fate == Fate::Moves) {
         let Some(spec) = application.registry.clone().filter(|it| it["hostname"] != own["hostname"]) else {
             continue;
         };
         let host = text(&spec["hostname"]);
+        let (merged, targets) = hosts.entry(host.to_owned()).or_default();
         for (key, value) in spec.as_object().into_iter().flatten() {
-            let chosen = &chosen[&(host.to_owned(), key.clone())];
-            if chosen != value {
+            if merged[key].is_null() {
+                merged[key] = value.clone();
+            } else if merged[key] != *value {
                 application.note(format!(
                     "The sources on {host} share one Registry, whose {key} is {}, and not {}. Check that it works for this chart and cluster",
-                    text(chosen),
+                    text(&merged[key]),
                     text(value)
                 ));
             }
         }
-    }
-}
-
-pub(crate) fn files(moving: &[&Application<'_>], options: &Options) -> Vec<File> {
-    let own = options.push.as_deref().map(sources::registry).unwrap_or_default();
-    let mut hosts = BTreeMap::<_, (Value, BTreeSet<&String>)>::new();
-    let mut comments = BTreeSet::new();
-    for application in moving {
-        let Some(spec) = application.registry.as_ref().filter(|it| it["hostname"] != own["hostname"]) else {
-            continue;
-        };
-        let host = text(&spec["hostname"]);
-        let (merged, targets) = hosts.entry(host).or_insert_with(|| (json!({}), BTreeSet::new()));
-        for (key, value) in spec.as_object().into_iter().flatten() {
-            if merged.get(key).is_some_and(|it| it != value) {
-                comments
-                    .insert(format!("The sources on {host} differ in {key}. Choose one for all clusters."));
-            }
-            merged[key] = value.clone();
-        }
         // The clusters pull a copy of a chart from a Helm repository.
         if matches!(&application.content, Some(Content::Published(chart)) if chart["name"].is_null()) {
-            targets.insert(&application.target);
+            targets.insert(application.target.clone());
         }
     }
+    hosts
+}
+
+pub(crate) fn files(hosts: Hosts, moving: &[&Application<'_>], options: &Options) -> Vec<File> {
     let (mut taken, mut documents, mut files) = (BTreeSet::new(), Vec::new(), Vec::new());
     for (host, (spec, targets)) in hosts {
-        let name = names::take(&mut taken, &[host.to_owned()]);
+        let name = names::take(&mut taken, &[host]);
         documents.push(manifest("Registry", &name, options, spec));
         if !targets.is_empty() {
-            let binding = json!({ "registryRef": { "name": name }, "targetSelector": selector(targets) });
+            let binding = json!({ "registryRef": { "name": name }, "targetSelector": selector(&targets) });
             // A later run for other Targets must not replace it.
             let name = format!("{name}-{}", &names::digest(&binding.to_string())[..6]);
             documents.push(manifest("RegistryBinding", &name, options, binding));
         }
     }
     if !documents.is_empty() {
-        files.push(File::new(FILE.into(), &Vec::from_iter(comments), &documents));
+        files.push(File::new(FILE.into(), &[], &documents));
     }
     files.extend((!moving.is_empty()).then(|| targets(moving, options)));
     files

@@ -1,4 +1,4 @@
-//! Merges the clusters of each application into as few Releases as possible.
+//! Writes the Releases of each application. Clusters only share one that has stages, so that no edit reaches them all at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -10,8 +10,8 @@ use crate::checkout::relative;
 use crate::defaults::Defaults;
 use crate::earlier::Earlier;
 use crate::json::{fields, is_set, put};
-use crate::layout::Entries;
 use crate::output::{ASIDE, File, manifest};
+use crate::report::Entries;
 use crate::{LABEL, Options, names, values};
 
 /// The most entries of `spec.overrides`. `build` may make one of each values file.
@@ -28,6 +28,24 @@ pub(crate) struct Releases {
     pub names: BTreeMap<String, Vec<String>>,
     /// The Releases that `--canary` does not protect, by the reason.
     pub without_canary: Entries,
+    /// The Releases whose clusters share what they may have set separately.
+    pub shared: Entries,
+}
+
+/// Which clusters of an application may share a Release.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Merging<'a> {
+    Never,
+    /// Only the Release for this Target gets a stage.
+    WithCanary(&'a str),
+    Always,
+}
+
+impl<'a> Merging<'a> {
+    pub fn of(options: &'a Options, defaults: &Defaults) -> Self {
+        let canary = options.canary.as_deref().map_or(Self::Never, Self::WithCanary);
+        if defaults.has_stages() { Self::Always } else { canary }
+    }
 }
 
 /// What lies around the Releases.
@@ -35,6 +53,7 @@ pub(crate) struct Setting<'a> {
     pub options: &'a Options,
     pub defaults: &'a Defaults,
     pub earlier: &'a Earlier,
+    pub merging: Merging<'a>,
 }
 
 /// Returns the Releases of the `moving` applications, and the drafts of those that are set `aside`.
@@ -56,7 +75,7 @@ pub(crate) fn files<'a>(
         for (unique, mut members) in by_name {
             members.sort_by_key(|it| &it.target);
             let (mut documents, mut first) = (Vec::new(), None);
-            let mut groups = groups(&members);
+            let mut groups = groups(&members, setting.merging);
             // The Release with the canary gets the plain name.
             groups.sort_by_key(|all| !all.iter().any(|it| Some(&it.target) == options.canary.as_ref()));
             for group in groups {
@@ -74,6 +93,9 @@ pub(crate) fn files<'a>(
                     {
                         releases.without_canary.entry(why).or_default().insert(name.clone());
                     }
+                    if let Some(what) = shared(&group) {
+                        releases.shared.entry(what.to_owned()).or_default().insert(name.clone());
+                    }
                 }
                 first.get_or_insert(name);
             }
@@ -82,6 +104,21 @@ pub(crate) fn files<'a>(
         }
     }
     releases
+}
+
+/// Returns what the clusters of `group` now have in common, although they may only have had it equal by chance.
+fn shared(group: &[&Application<'_>]) -> Option<&'static str> {
+    let mut repeated =
+        (1..group.len()).filter(|at| group[..*at].iter().any(|it| it.content == group[*at].content));
+    repeated.find_map(|at| match group[at].content {
+        Some(Content::Published(_)) => {
+            Some("Their clusters now share the chart version. A new one reaches them all, stage by stage")
+        }
+        Some(Content::Overlay(_)) => {
+            Some("Their clusters now share an overlay. Its images and patches reach them all, stage by stage")
+        }
+        _ => None,
+    })
 }
 
 /// Returns why the Release for `group` does not run on `canary`. `members` are all clusters of its application.
@@ -127,8 +164,22 @@ fn comments(members: &[&Application<'_>]) -> Vec<String> {
     origins.into_iter().chain(obstacles).chain(notes).collect()
 }
 
-/// Returns the members that can share a Release.
-fn groups<'a>(members: &[&'a Application<'a>]) -> Vec<Members<'a>> {
+/// Returns the members of each Release.
+fn groups<'a>(members: &[&'a Application<'a>], merging: Merging<'_>) -> Vec<Members<'a>> {
+    let together = match merging {
+        Merging::Always => return compatible(members),
+        Merging::WithCanary(canary) => {
+            compatible(members).into_iter().find(|all| all.iter().any(|it| it.target == canary))
+        }
+        Merging::Never => None,
+    };
+    let alone =
+        members.iter().filter(|it| !together.iter().flatten().any(|other| std::ptr::eq(**it, *other)));
+    together.iter().cloned().chain(alone.map(|it| vec![*it])).collect()
+}
+
+/// Returns the members that one Release can describe.
+fn compatible<'a>(members: &[&'a Application<'a>]) -> Vec<Members<'a>> {
     // Each group has its members, and one of them for each override.
     let mut groups: Vec<(Members<'_>, Members<'_>)> = Vec::new();
     for member in members.iter().copied() {

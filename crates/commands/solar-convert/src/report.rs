@@ -3,37 +3,29 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::application::{Application, Fate, Kind, Verdict};
-use crate::checkout::relative;
-use crate::defaults::Defaults;
-use crate::layout::{self, Entries, Section, Shortening};
-use crate::output::{ASIDE, File, STEPS};
-use crate::releases::Releases;
-use crate::{Options, family, snapshot};
+use crate::output::{ASIDE, File, one_line};
+use crate::releases::{Merging, Releases, Setting};
+use crate::{Cluster, family, snapshot};
 
 /// The file with the report in full.
 const FILE: &str = ".report.txt";
-/// The most lines of a report with its steps. Each application that is set aside or accepted may add one.
-const LIMIT: usize = 100;
-/// The most lines that the steps may take of these.
-const STEPS_LIMIT: usize = 40;
+const RESTART: &str = "The Pods of these workloads restart once";
+const MAY_RESTART: &str = "They were accepted with other objects, so Pods may restart";
+const SEPARATE: &str = "Each cluster has its own Release. To merge them, pass --canary, or add stages to the defaults, and convert again";
 
-/// Returns the report, which leaves room for `steps`, and the file that has it without cuts.
+/// Texts, each with the items that it is about.
+pub(crate) type Entries = BTreeMap<String, BTreeSet<String>>;
+
+/// Returns what to print, which ends with `steps`, and the file that also has what needs no attention.
 pub(crate) fn write(
+    clusters: &[&Cluster],
     all: &[Application<'_>],
     releases: &Releases,
-    defaults: &Defaults,
     steps: &str,
-    options: &Options,
+    Setting { options, defaults, merging, .. }: &Setting<'_>,
 ) -> (String, File) {
     let with = |fate: Fate| all.iter().filter(move |it| it.fate == fate);
     let moving: Vec<_> = with(Fate::Moves).collect();
-    let show = |name: &str| relative(&options.directory, &options.output.join(name));
-    let section = |title: &str, weight, entries| Section {
-        title: title.to_owned(),
-        entries,
-        weight,
-        shortening: Shortening::Cut,
-    };
     let obstacles =
         collect(with(Fate::SetAside).flat_map(|it| it.obstacles.iter().map(|why| (why, &it.name))));
     let notes = moving.iter().flat_map(|it| it.notes.iter().chain(&it.doubts).map(|what| (what, &it.name)));
@@ -45,53 +37,55 @@ pub(crate) fn write(
         (true, true) => "Restarts: none.\n\n",
         (true, false) => "Restarts: none among the applications that were compared.\n\n",
     };
-    let sections = [
-        section("Left out", 1, left_out(all)),
-        section("Found in the parents that are left out, for information only", 1, remarks(all)),
-        Section {
-            shortening: Shortening::LinePerItem,
-            ..section(&format!("Set aside in {}", show(ASIDE)), 3, obstacles)
-        },
-        Section {
-            shortening: Shortening::LinePerItem,
-            ..section("Moved with --accept", 3, collect(accepted))
-        },
-        section("Different after the move", 6, collect(notes)),
+    let background = [
+        section("Left out", &left_out(all)),
+        section("Found in the parents that are left out, for information only", &remarks(all)),
+    ];
+    let unreached = "Their stages and freezes do not reach this output. Copy one into it, and convert again";
+    let separate = releases.names.iter().filter(|it| *merging == Merging::Never && it.1.len() > 1);
+    let attention = [
+        section(&format!("Set aside in {}", options.show(ASIDE)), &obstacles),
+        section("Moved with --accept", &collect(accepted)),
+        section("Different after the move", &collect(notes)),
         section(
             "The Releases are a snapshot. Edits of these no longer reach the applications that move",
-            8,
-            snapshot::entries(all, options),
+            &snapshot::entries(all, options),
         ),
-        section("Releases without a canary", 3, releases.without_canary.clone()),
-        section(&format!("{} also applies", defaults.file), 3, defaults.entries(&moving, options)),
-        section(
-            "Without defaults",
-            3,
-            collect(defaults.beside.iter().map(|it| {
-                ("Their stages and freezes do not reach this output. Copy one into it, and convert again", it)
-            })),
-        ),
-        section("Not converted", 2, surroundings(all)),
-        section("Not compared, so they may differ, restart, or have hooks of Argo CD", 3, uncompared),
-        section("Restarts", 3, restarts),
+        section("Releases for several clusters", &releases.shared),
+        section("Releases without stages", &collect(separate.map(|it| (SEPARATE, it.0)))),
+        section("Releases without a canary", &releases.without_canary),
+        section(&format!("{} also applies", defaults.file), &defaults.entries(&moving, options)),
+        section("Without defaults", &collect(defaults.beside.iter().map(|it| (unreached, it)))),
+        section("Not converted", &surroundings(clusters, &moving)),
+        section("Not compared, so they may differ, restart, or have hooks of Argo CD", &uncompared),
+        section("Restarts", &restarts),
     ];
     let count = |fate: Fate| with(fate).map(|it| &it.name).collect::<BTreeSet<_>>().len();
-    let end = format!(
-        "{no_restarts}Applications: {} converted, {} set aside, {} left out. Releases: {}. Targets: {}.\n",
+    let text = format!(
+        "{}{no_restarts}Applications: {} converted, {} set aside, {} left out. Releases: {}. Targets: {}.\n",
+        attention.concat(),
         count(Fate::Moves),
         count(Fate::SetAside),
         count(Fate::Retires) + count(Fate::Creates) + count(Fate::IsFlux),
         releases.names.values().flatten().count(),
         moving.iter().map(|it| &it.target).collect::<BTreeSet<_>>().len()
     );
-    let steps = layout::wrapped(steps, STEPS_LIMIT, &show(STEPS));
-    let room = LIMIT.saturating_sub(end.lines().count() + steps.lines().count());
-    let whole = File::text(FILE.into(), &(layout::whole(&sections) + &end));
-    (layout::fitted(&sections, room, &show(FILE)) + &end + &steps, whole)
+    let whole = File::text(FILE.into(), &(background.concat() + &text));
+    (format!("{text}The whole report is in {}.\n{steps}", one_line(&options.show(FILE))), whole)
+}
+
+/// Returns the lines of a section, or nothing if it has no `entries`.
+fn section(title: &str, entries: &Entries) -> String {
+    let mut lines = vec![one_line(title) + ":"];
+    for (text, items) in entries {
+        let items: Vec<_> = items.iter().map(|it| one_line(it)).collect();
+        lines.push(format!("  - {}:\n      {}", one_line(text), items.join(", ")));
+    }
+    if entries.is_empty() { String::new() } else { lines.join("\n") + "\n\n" }
 }
 
 /// Groups the items by their texts.
-fn collect(pairs: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>) -> Entries {
+pub(crate) fn collect(pairs: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>) -> Entries {
     let mut entries = Entries::new();
     for (text, item) in pairs {
         entries.entry(text.into()).or_default().insert(item.into());
@@ -120,24 +114,19 @@ fn remarks(all: &[Application<'_>]) -> Entries {
         matches!(it.fate, Fate::Retires | Fate::Creates) || it.fate == Fate::IsFlux && !it.children.is_empty()
     };
     collect(all.iter().filter(is_left_out).flat_map(|parent| {
-        // The child that holds it back is among the applications that are set aside.
-        let obstacles = parent.obstacles.iter().filter(|it| !it.ends_with(family::CHILD_STAYS));
-        obstacles.chain(&parent.notes).map(|it| (fact(it), parent.object.title()))
+        parent.obstacles.iter().chain(&parent.notes).map(|it| (it, parent.object.title()))
     }))
 }
 
 fn restarts(moving: &[&Application<'_>]) -> Entries {
-    let workloads = collect(moving.iter().flat_map(|it| it.verdict.restarts().map(|what| (&it.name, what))));
-    let known = workloads.into_iter().map(|(name, workloads)| {
-        (
-            "The Pods of these workloads restart once",
-            format!("{name} ({})", Vec::from_iter(workloads).join(", ")),
-        )
-    });
-    let accepted = moving.iter().filter(|it| matches!(it.verdict, Verdict::Differs(_) | Verdict::Invalid(_)));
-    collect(known.chain(
-        accepted.map(|it| ("They were accepted with other objects, so Pods may restart", it.name.clone())),
-    ))
+    collect(moving.iter().filter_map(|it| match &it.verdict {
+        Verdict::Restarts(workloads) => {
+            let workloads: Vec<_> = workloads.iter().map(String::as_str).collect();
+            Some((RESTART, format!("{} ({})", it.name, workloads.join(", "))))
+        }
+        Verdict::Differs(_) | Verdict::Invalid(_) => Some((MAY_RESTART, it.name.clone())),
+        _ => None,
+    }))
 }
 
 fn uncompared(moving: &[&Application<'_>]) -> Entries {
@@ -148,25 +137,15 @@ fn uncompared(moving: &[&Application<'_>]) -> Entries {
     }))
 }
 
-/// Returns a finding without what to do about it, which only an application with a Release needs.
-fn fact(finding: &str) -> String {
-    let first = finding.split(". ").next().unwrap_or_default();
-    match first.rsplit_once(": ") {
-        Some((field, _)) => format!("{field} has no equal here"),
-        None => first.to_owned(),
-    }
-}
-
 /// Returns the image automation and the notifications.
-fn surroundings(all: &[Application<'_>]) -> Entries {
+fn surroundings(clusters: &[&Cluster], moving: &[&Application<'_>]) -> Entries {
     const IMAGES: &str = "Image automation does not edit Releases. See `solar-controller docs pipelines#new-images-and-charts-with-renovate`";
     const CHAT: &str =
         "Notifications do not cover Releases. See `solar-controller docs operate#messages-in-a-chat`";
-    let homes: BTreeMap<_, _> = all.iter().map(|it| (&it.home.name, it.home)).collect();
     let mut found = Entries::new();
     let others =
-        homes.values().flat_map(|it| it.objects()).filter(|it| Kind::of(&it.group, &it.kind).is_none());
-    for object in others.chain(all.iter().filter(|it| it.fate == Fate::Moves).map(|it| it.object)) {
+        clusters.iter().flat_map(|it| it.objects()).filter(|it| Kind::of(&it.group, &it.kind).is_none());
+    for object in others.chain(moving.iter().map(|it| it.object)) {
         for (text, kind, prefix) in [
             (IMAGES, "ImageUpdateAutomation", "argocd-image-updater.argoproj.io/"),
             (CHAT, "Alert", "notifications.argoproj.io/"),

@@ -87,7 +87,7 @@ pub(crate) struct Scan {
     /// The kinds and names of the objects with a variable, and of the encrypted objects.
     pub substituted: BTreeSet<[String; 2]>,
     pub encrypted: BTreeSet<[String; 2]>,
-    /// The files that declare or patch an application, by its kind and name.
+    /// The files that declare or patch an application or a source of Flux, by its kind and name.
     pub declared: BTreeMap<[String; 2], BTreeSet<PathBuf>>,
     /// The variables that it uses without a default, outside of applications and CRDs.
     pub variables: BTreeSet<String>,
@@ -95,6 +95,8 @@ pub(crate) struct Scan {
     pub definitions_with_variables: BTreeSet<String>,
     /// The encrypted files that `build` refuses, as seen from the top of the checkout.
     pub undecryptable: BTreeSet<String>,
+    /// The names of all configMapGenerators and secretGenerators.
+    pub generators: BTreeSet<String>,
     /// The names of the secretGenerators that hash an encrypted file.
     pub encrypted_generators: BTreeSet<String>,
 }
@@ -218,6 +220,7 @@ impl Walk<'_> {
         for (field, kind) in [("configMapGenerator", "ConfigMap"), ("secretGenerator", "Secret")] {
             for generator in items(&own[field]) {
                 self.entries.push(Entry::new(["", kind, "", ""]));
+                self.scan.generators.insert(text(&generator["name"]).to_owned());
                 let options = [&generator["options"], &own["generatorOptions"]];
                 let is_encrypted = self.generator(folder, generator, kind, options.into_iter().any(opts_out));
                 if is_encrypted && options.iter().all(|it| it["disableNameSuffixHash"] != true) {
@@ -310,7 +313,7 @@ impl Walk<'_> {
                 !is_patch && name.is_empty() && object["metadata"]["generateName"].is_string(),
                 Sign::Nameless,
             );
-            if Kind::of(group(object), kind).is_some() {
+            if Kind::of(group(object), kind).is_some() || group(object) == SOURCE {
                 self.scan.declared.entry(key()).or_default().insert(file.to_owned());
             }
             self.scan.encrypted.extend(object["sops"].is_object().then(key));

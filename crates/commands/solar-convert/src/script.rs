@@ -59,7 +59,7 @@ pub(crate) fn write(
     functions: &[(&str, Vec<String>)],
 ) -> String {
     let Settings { options, releases, kubeconfig, .. } = settings;
-    let output = relative(&options.directory, &options.output);
+    let output = options.show(&options.output);
     let mut text = [
         HEAD,
         purpose,

@@ -1,15 +1,14 @@
 //! Lists the inputs of the old tools whose edits no longer reach a cluster. The Releases only have their result of today.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::Value;
 
 use crate::Options;
 use crate::application::{Application, Content, Fate, Kind};
-use crate::checkout::relative;
 use crate::family::ancestors;
 use crate::json::{is_set, items, text};
-use crate::layout::Entries;
+use crate::report::{Entries, collect};
 
 /// A kind of input that stops counting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -92,24 +91,7 @@ pub(crate) fn entries(all: &[Application<'_>], options: &Options) -> Entries {
     for at in parents {
         found.extend(of_parent(&all[at], options));
     }
-    let mut by_input = BTreeMap::<_, BTreeSet<_>>::new();
-    for (input, what) in found {
-        by_input.entry(input).or_default().insert(what);
-    }
-    let advice = |input: Input, paths: &BTreeSet<String>| {
-        // The report may have to cut a long list of files.
-        let folders: Option<BTreeSet<_>> = paths.iter().map(|it| Some(it.split_once('/')?.0)).collect();
-        match folders.filter(|it| input == Input::OptionalFile && paths.len() > 8 && it.len() <= 8) {
-            Some(folders) => format!(
-                "{}. All {} are below {}/",
-                input.advice(),
-                paths.len(),
-                Vec::from_iter(folders).join("/, ")
-            ),
-            None => input.advice().to_owned(),
-        }
-    };
-    by_input.into_iter().map(|(input, all)| (advice(input, &all), all)).collect()
+    collect(found.into_iter().map(|(input, what)| (input.advice(), what)))
 }
 
 fn of_parent(parent: &Application<'_>, options: &Options) -> Vec<(Input, String)> {
@@ -126,14 +108,13 @@ fn of_parent(parent: &Application<'_>, options: &Options) -> Vec<(Input, String)
                 .map(|it| (Input::GeneratorFile, text(&it["path"]).to_owned())),
         );
     }
-    let files = parent.values_files.iter().map(|it| relative(&options.directory, it));
+    let files = parent.values_files.iter().map(|it| options.show(it));
     let optional = parent.inputs.iter().filter(|it| it.0 == Input::OptionalFile).map(|it| it.1.clone());
-    // A template may read any file of its chart. A folder of manifests still counts for as long as its parent stays.
+    // A template may read any file of its chart.
     let folder = match &parent.content {
-        Some(Content::Chart(folder)) => Some(folder),
-        _ => parent.folder.as_ref().filter(|_| parent.fate == Fate::Retires),
+        Some(Content::Chart(it)) => Some(format!("all in {}/", options.show(it))),
+        _ => None,
     };
-    let folder = folder.map(|it| format!("all in {}/", relative(&options.directory, it)));
     found.extend(files.chain(optional).chain(folder).map(|it| (Input::ParentFile, it)));
     for it in items(&spec["postBuild"]["substituteFrom"]).iter().chain(items(&spec["valuesFrom"])) {
         found.push((

@@ -8,25 +8,30 @@ use std::collections::BTreeSet;
 use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Content, Fate, Kind};
-use crate::checkout::relative;
-use crate::defaults::Defaults;
-use crate::edit::{self, Edit, item};
+use crate::edit::{self, item};
 use crate::family::ancestors;
+use crate::leftover::Source;
 use crate::names::digest;
 use crate::order::Waiter;
 use crate::output::{AFTER, BEFORE, File, STEPS, one_line};
+use crate::releases::Setting;
 use crate::script::{self, Settings};
 use crate::{Options, after, argo, before, guards};
+
+const EDIT: &str = "Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. \
+    Take each file that you delete out of the kustomizations and overlays that list it. \
+    Keep all other objects, and each folder that a parent, a Release or an overlay names, if need be with a .gitkeep:\n";
 
 /// The part that each application has in the steps.
 pub(crate) struct Move<'a> {
     pub all: &'a [Application<'a>],
     /// The applications whose old objects are deleted.
     pub going: BTreeSet<usize>,
-    /// All their ancestors.
+    /// The parents of the `sources`, and the ancestors of those and of all that go.
     pub above: BTreeSet<usize>,
     /// The ancestors that stay, from the top.
     pub staying: Vec<usize>,
+    pub sources: &'a [Source<'a>],
     pub waiters: &'a [Waiter],
 }
 
@@ -43,45 +48,42 @@ pub(crate) fn runs_by_itself(parent: &Application<'_>) -> bool {
 pub(crate) fn write(
     all: &[Application<'_>],
     waiters: &[Waiter],
+    sources: &[Source<'_>],
     releases: &[String],
-    defaults: &Defaults,
-    options: &Options,
+    Setting { options, defaults, .. }: &Setting<'_>,
 ) -> (String, Vec<File>) {
     let going: BTreeSet<_> = (0..all.len()).filter(|it| all[*it].fate.goes()).collect();
     if going.is_empty() {
         return (String::new(), Vec::new());
     }
-    let path = |name: &str| relative(&options.directory, &options.output.join(name));
-    let missing: Vec<_> =
-        guards::missing(all, options).iter().chain(&defaults.freeze()).map(|it| item(it)).collect();
+    let file = one_line(&options.show(STEPS));
+    let missing: String =
+        guards::missing(all, sources, options).iter().chain(&defaults.freeze()).map(|it| item(it)).collect();
     let (short, whole, scripts) = if missing.is_empty() {
-        let above: BTreeSet<_> = going.iter().flat_map(|it| ancestors(all, *it)).collect();
+        let mut above: BTreeSet<_> = sources.iter().filter_map(|it| it.parent).collect();
+        above.extend(going.union(&above).flat_map(|it| ancestors(all, *it)).collect::<Vec<_>>());
         let mut staying: Vec<_> = above.difference(&going).copied().collect();
         staying.sort_by_cached_key(|it| ancestors(all, *it).len());
-        let moved = Move { all, going, above, staying, waiters };
-        let edit = Edit::of(&moved, options);
-        let whole = edit.whole();
-        let short = if edit::height(&whole) <= edit::LINES { whole.clone() } else { edit.summary() };
-        let [short, whole] = [short, whole].map(|it| steps(&it, all, options));
+        let moved = Move { all, going, above, staying, sources, waiters };
+        let edits =
+            [format!("Edit git as {file} says, and push.\n"), [EDIT, &edit::list(&moved, options)].concat()];
+        let [short, whole] = edits.map(|it| steps(&it, all, options));
         (short, whole, scripts(&moved, releases, options))
     } else {
-        let start =
-            "There are no steps yet, so do not apply the Releases. Settle this, and run `convert` again:\n";
-        let refusal = script::refusal(&format!("There are no steps yet. {} says why.", path(STEPS)));
-        let (shown, rest) = missing.split_at(edit::fitting(&missing));
-        let count = if rest.is_empty() { String::new() } else { item(&format!("And {} more", rest.len())) };
-        let (short, whole) = ([start, &shown.concat(), &count].concat(), [start, &missing.concat()].concat());
-        (short, whole, [refusal.clone(), refusal])
+        let text = format!(
+            "There are no steps yet, so do not apply the Releases. Settle this, and run `convert` again:\n{missing}"
+        );
+        let refusal = script::refusal(&format!("There are no steps yet. {file} says why."));
+        (text.clone(), text, [refusal.clone(), refusal])
     };
-    let role = if short == whole { "keeps the steps" } else { "has the exact list. This is a summary" };
-    let report = format!("\nNothing has changed on any cluster. {} {role}.\n{short}", one_line(&path(STEPS)));
+    let report = format!("\nNothing has changed on any cluster.\n{short}");
     let files = [(STEPS, &whole), (BEFORE, &scripts[0]), (AFTER, &scripts[1])];
     (report, files.map(|(name, text)| File::text(name.into(), text)).into())
 }
 
 fn steps(edit: &str, all: &[Application<'_>], options: &Options) -> String {
     let [before, after] = [BEFORE, AFTER].map(|name| {
-        let path = relative(&options.directory, &options.output.join(name));
+        let path = options.show(name);
         word(&if path.starts_with('-') { format!("./{path}") } else { path })
     });
     let is_built =
@@ -91,9 +93,7 @@ fn steps(edit: &str, all: &[Application<'_>], options: &Options) -> String {
     format!(
         "1. With the management cluster as the current context, stop the old tool and let the Releases take over. Push nothing before that:\n  \
          $ bash {before}{push}\n\
-         2. Edit git for the named clusters only, and push. Any other cluster uninstalls what it loses. \
-         Keep all other objects, and each folder that a parent, a Release or an overlay names, if need be with a .gitkeep:\n\
-         {edit}\
+         2. {edit}\
          3. Resume the parents, and delete the old objects. Their workloads keep running:\n  \
          $ bash {after}\n"
     )
@@ -101,7 +101,7 @@ fn steps(edit: &str, all: &[Application<'_>], options: &Options) -> String {
 
 fn scripts(moved: &Move<'_>, releases: &[String], options: &Options) -> [String; 2] {
     let unchanged = guards::nothing_has_changed(moved.all, moved.going.union(&moved.above).copied());
-    let output = relative(&options.directory, &options.output);
+    let output = options.show(&options.output);
     let run = digest(&[output, releases.join(" "), unchanged.join("\n")].join("\n"));
     // One flag names the file for all clusters.
     let kubeconfig = moved.all.iter().find_map(|it| it.home.kubeconfig.as_ref());

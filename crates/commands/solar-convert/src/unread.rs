@@ -13,35 +13,30 @@ use crate::checkout::Checkouts;
 use crate::family::ancestors;
 use crate::input::KUSTOMIZE;
 use crate::json::{group, is_set, text};
+use crate::provenance::declaring_files;
 use crate::scan::{Reader, has_extension};
 use crate::{Disk, Options};
 
 /// Returns, by the index of each such application, the file with the other cluster's Kustomization.
 pub(crate) fn readers(
     all: &[Application<'_>],
-    checkouts: &Checkouts<'_>,
+    shared: &BTreeMap<PathBuf, PathBuf>,
     options: &Options,
 ) -> BTreeMap<usize, String> {
-    if !all.iter().any(|it| it.kind == Kind::Kustomization && !it.children.is_empty()) {
-        return BTreeMap::new();
-    }
-    let others = shared_files(all, checkouts, options);
-    let own = |at: usize| {
-        let object = all[at].object;
-        let key = [object.kind.clone(), object.name.clone()];
-        let files = all[at].parents.iter().filter_map(|it| all[*it].scan.as_ref()?.declared.get(&key));
-        files.flatten().find_map(|it| others.get(it))
-    };
+    let own = |at: usize| declaring_files(all, at).into_iter().find_map(|it| shared.get(it));
     let reader = |at: usize| own(at).or_else(|| ancestors(all, at).into_iter().find_map(own));
-    (0..all.len()).filter_map(|at| Some((at, checkouts.show(reader(at)?)))).collect()
+    (0..all.len()).filter_map(|at| Some((at, options.show(reader(at)?)))).collect()
 }
 
 /// Returns the files that the Kustomizations of other clusters read, each with the file of such a Kustomization.
-fn shared_files(
+pub(crate) fn shared_files(
     all: &[Application<'_>],
     checkouts: &Checkouts<'_>,
     options: &Options,
 ) -> BTreeMap<PathBuf, PathBuf> {
+    if !all.iter().any(|it| it.kind == Kind::Kustomization && !it.children.is_empty()) {
+        return BTreeMap::new();
+    }
     let scans = all.iter().filter_map(|it| it.scan.as_ref());
     let read: BTreeSet<_> = scans.flat_map(|it| it.declared.values().flatten()).collect();
     // No cluster reads the file of a root that was applied by hand.

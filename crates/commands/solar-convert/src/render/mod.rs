@@ -18,7 +18,7 @@ pub use self::tools::Tools;
 use self::tools::{Case, Work};
 use crate::application::{Application, Fate};
 use crate::json::{items, text};
-use crate::releases::{self, Setting};
+use crate::releases::{self, Merging, Setting};
 use crate::{Disk, File, LABEL, Options};
 
 /// Judges all applications that have a Release or a draft.
@@ -34,7 +34,10 @@ pub(crate) fn judge(
     let outcomes = match tools.ok_or("nothing was rendered").and_then(Tools::usable) {
         Ok(_) if moving.is_empty() => Vec::new(),
         Ok(tools) => {
-            compare(&moving, &releases::files(&moving, &[], setting).files, (setting.options, disk), tools)
+            // Merged Releases deliver the same objects, and need fewer builds.
+            let files =
+                releases::files(&moving, &[], &Setting { merging: Merging::Always, ..*setting }).files;
+            compare(&moving, &files, (setting.options, disk), tools)
         }
         Err(why) => vec![Finding::NotCompared(why.to_owned()).into(); moving.len()],
     };

@@ -26,7 +26,7 @@ fn the_applications_of_a_set_become_one_release_whose_values_still_win_over_its_
         object
     };
     let objects = vec![shop("prod"), shop("test"), object("ApplicationSet", "shop", json!({}))];
-    let outcome = Outcome::of(&[("hub", objects)], &[("all.yaml", ""), ("prod.yaml", "")]);
+    let outcome = Outcome::staged(&[("hub", objects)], &[("all.yaml", ""), ("prod.yaml", "")]);
     let spec = outcome.spec("shop");
     assert_eq!(spec["chart"], json!({ "url": "oci://registry.example.com/charts/shop", "version": "1.0.0" }));
     assert_eq!((&spec["valuesFiles"], &spec["values"]), (&json!(["../../all.yaml"]), &Value::Null));

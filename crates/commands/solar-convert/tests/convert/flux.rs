@@ -66,7 +66,7 @@ fn another_setting_or_too_many_overrides_give_several_releases_with_one_unique_n
     };
     let clusters: Vec<_> =
         names.iter().enumerate().map(|(at, name)| (&**name, cluster(&[web(at)]))).collect();
-    let releases = Outcome::of(&clusters, &[]).documents("releases/web.yaml");
+    let releases = Outcome::staged(&clusters, &[]).documents("releases/web.yaml");
     let summary = |it: &Value| {
         json!([
             it["metadata"]["name"],
@@ -113,7 +113,7 @@ fn overlays_become_variants_and_settings_of_flux_get_a_kustomization() {
     let patched = with(variables.clone(), json!({ "namePrefix": "a-" }));
     let files =
         [("shop/test/a.yaml", CONFIG_MAP), ("shop/prod/kustomization.yaml", "resources: [../test/a.yaml]")];
-    let outcome = Outcome::of(
+    let outcome = Outcome::staged(
         &[("test", shop("./shop/test", variables)), ("prod", shop("shop/prod", patched))],
         &files,
     );
@@ -231,7 +231,7 @@ fn one_folder_stands_for_one_branch_and_another_commit_is_named() {
         objects
     };
     let clusters = [("a", shop("main", "c0ffee")), ("b", shop("main", "01d")), ("c", shop("next", "c0ffee"))];
-    let outcome = Outcome::of(&clusters, &[("shop/a.yaml", CONFIG_MAP)]);
+    let outcome = Outcome::staged(&clusters, &[("shop/a.yaml", CONFIG_MAP)]);
     assert_eq!(outcome.spec("shop")["targetSelector"]["matchExpressions"][0]["values"], json!(["a", "b"]));
     outcome.assert_says(&[
         "git submodule add -- https://git.example.com/platform sources/platform-next",
@@ -402,7 +402,7 @@ fn a_variable_in_a_crd_and_a_file_that_nothing_decrypts_set_a_folder_aside() {
 }
 
 #[test]
-fn what_is_found_in_a_parent_that_is_left_out_is_printed() {
+fn what_is_found_in_a_parent_that_is_left_out_is_in_the_whole_report() {
     let mut root = kustomization("root", json!({}), &[WEB, "gone_helm.toolkit.fluxcd.io_HelmRelease"]);
     root["metadata"]["labels"] = json!({ "kustomize.toolkit.fluxcd.io/name": "top" });
     let objects = [root, helm_release("web", json!({}))];
@@ -413,7 +413,7 @@ fn what_is_found_in_a_parent_that_is_left_out_is_printed() {
         "The Kustomization top has created it",
         "Kustomization flux-system/root\n",
     ]);
-    assert!(!outcome.report.contains("Its overlay") && !outcome.report.contains("Add it"));
+    assert!(!outcome.report.contains("Its overlay") && !outcome.printed.contains("Found in the parents"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use solar_convert::Options;
 
 use super::argo::{CHART, application};
 use super::flux::{cluster, helm_release, kustomization};
-use super::{CONFIG_MAP, Outcome, object, on, options};
+use super::{CONFIG_MAP, Outcome, STAGES, object, on, options};
 
 pub const TEMPLATE: (&str, &str) = ("shop/templates/a.yaml", CONFIG_MAP);
 
@@ -28,12 +28,12 @@ pub fn release(name: &str) -> Value {
     json!({ "helm": { "releaseName": name } })
 }
 
-fn with_canary() -> Options {
+pub fn with_canary() -> Options {
     Options { canary: Some("lab".to_owned()), ..options() }
 }
 
 /// Returns `UNIQUE NAME/RELEASE: TARGETS` for each Release.
-fn releases(outcome: &Outcome) -> Vec<String> {
+pub fn releases(outcome: &Outcome) -> Vec<String> {
     let paths = outcome.files.keys().filter(|it| it.starts_with("releases/"));
     let documents = paths.flat_map(|it| outcome.documents(it)).filter(|it| it["kind"] == "Release");
     let summary = |it: Value| {
@@ -139,7 +139,7 @@ fn an_application_is_known_by_its_set_or_by_its_namespace_with_its_release_or_ba
         ),
     ] {
         let sets = ["s", "t"].map(|it| set(it, json!([])));
-        let outcome = Outcome::of(&[("hub", [&objects[..], &sets].concat())], &FILES);
+        let outcome = Outcome::staged(&[("hub", [&objects[..], &sets].concat())], &FILES);
         assert_eq!(releases(&outcome), expected, "{}", outcome.report);
     }
 }
@@ -168,7 +168,7 @@ fn each_release_without_the_canary_is_named_with_the_cause() {
         "They do not run on lab. Give them `rollout.stages`:\n      alone\n",
     ]);
     assert_eq!(outcome.spec("web")["rollout"]["stages"][0]["targetSelector"], on("lab"));
-    assert!(!Outcome::of(&clusters, &FILES).report.contains("canary"));
+    assert!(!Outcome::of(&clusters, &FILES).report.contains("without a canary"));
 }
 
 #[test]
@@ -257,7 +257,7 @@ fn a_later_run_takes_the_names_of_an_earlier_output_unless_that_has_not_moved_in
     let (lab, prod) = (on_cluster("lab", "one"), on_cluster("prod", "two"));
     let run = |output: &str, objects: &[Value], earlier: (&str, &Outcome)| {
         let record = format!("{}/.names.yaml", earlier.0);
-        let files = [&FILES[..], &[(&*record, &*earlier.1.files[".names.yaml"])]].concat();
+        let files = [&FILES[..], &[STAGES, (&*record, &*earlier.1.files[".names.yaml"])]].concat();
         let options = Options { output: format!("/repo/{output}").into(), ..options() };
         Outcome::with(&options, &[("hub", objects.to_vec())], &files)
     };

@@ -3,9 +3,12 @@
 mod argo;
 mod fields;
 mod flux;
+mod generated;
 mod identity;
 mod input;
+mod leftover;
 mod meaning;
+mod releases;
 mod report;
 mod scripts;
 mod snapshot;
@@ -20,6 +23,8 @@ use solar_input::documents;
 
 const URL: &str = "https://git.example.com/platform";
 const CONFIG_MAP: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n";
+const STAGES: (&str, &str) =
+    ("defaults.yaml", "kind: ReleaseDefaults\nspec: {rollout: {stages: [{name: first}]}}");
 
 /// The checkout `/repo`, with the commit `c0ffee`.
 struct Files(BTreeMap<PathBuf, String>);
@@ -50,6 +55,10 @@ impl Disk for Files {
             _ => None,
         }
     }
+
+    fn has_edits_since_version(&self, _: &Path) -> bool {
+        false
+    }
 }
 
 fn object(kind: &str, name: &str, spec: Value) -> Value {
@@ -70,7 +79,7 @@ fn options() -> Options {
 
 struct Outcome {
     files: BTreeMap<String, String>,
-    /// The report, in which each text and each list is on one line again.
+    /// The whole report, followed by the whole steps.
     report: String,
     printed: String,
 }
@@ -78,6 +87,11 @@ struct Outcome {
 impl Outcome {
     fn of(clusters: &[(&str, Vec<Value>)], files: &[(&str, &str)]) -> Self {
         Self::with(&options(), clusters, files)
+    }
+
+    /// Converts below defaults with stages, so that clusters share their Releases.
+    fn staged(clusters: &[(&str, Vec<Value>)], files: &[(&str, &str)]) -> Self {
+        Self::of(clusters, &[files, &[STAGES]].concat())
     }
 
     fn with(options: &Options, clusters: &[(&str, Vec<Value>)], files: &[(&str, &str)]) -> Self {
@@ -97,11 +111,12 @@ impl Outcome {
         let disk = Files(
             files.iter().map(|(path, text)| (Path::new("/repo").join(path), (*text).to_owned())).collect(),
         );
-        let result = convert(&clusters.iter().map(cluster).collect::<Vec<_>>(), options, &disk)?;
+        let result = convert(&clusters.iter().map(cluster).collect::<Vec<_>>(), options, &disk, None)?;
         let files = result.files.into_iter().map(|it| (it.path.to_str().unwrap().to_owned(), it.content));
-        let report = result.report.replace(",\n      ", ", ").replace("\n      ", "\0");
-        let report = report.replace("\n    ", " ").replace('\0', "\n      ");
-        Ok(Self { files: files.collect(), report, printed: result.report })
+        let files: BTreeMap<_, _> = files.collect();
+        let texts = [".report.txt", ".steps.txt"].iter().filter_map(|it| files.get(*it)?.split_once('\n'));
+        let report = texts.map(|it| it.1).collect();
+        Ok(Self { files, report, printed: result.report })
     }
 
     fn documents(&self, path: &str) -> Vec<Value> {

@@ -175,35 +175,22 @@ fn the_steps_of_a_large_fleet_fit_on_a_screen_and_their_file_has_the_whole_edit(
     };
     let outcome = Outcome::of(&names.iter().map(|it| (&**it, site(it))).collect::<Vec<_>>(), &[]);
     let steps = outcome.printed.split_once("Nothing has changed").unwrap().1;
-    assert!(steps.lines().count() <= 28 && steps.lines().all(|it| it.len() <= 140), "{steps}");
+    assert!(steps.lines().count() == 6 && steps.contains("2. Edit git as fleet/.steps.txt says"), "{steps}");
     outcome.assert_says(&[
-        ".steps.txt has the exact list",
         "$ bash fleet/.before-edit.sh\n",
-        "From Kustomization flux-system/root in 40 folders, remove the HelmReleases team-0, team-1, ",
-        "more (40 clusters)",
-        "pipeline that applies it, remove HelmRelease flux-system/alone (40 clusters)",
+        "root in site-39, remove HelmRelease flux-system/team-0, HelmRelease flux-system/team-1, ",
+        "pipeline that applies it, remove HelmRelease flux-system/alone, HelmRepository flux-system/charts (site-0, ",
         "$ bash fleet/.after-edit.sh\n",
     ]);
-    let whole = &outcome.files[".steps.txt"];
-    assert!(
-        whole.matches(" team-").count() == 40 * 20 && whole.contains("root in site-39, remove"),
-        "{whole}"
-    );
+    assert_eq!(outcome.files[".steps.txt"].matches("/team-").count(), 40 * 20);
 }
 
 #[test]
-fn the_edit_names_the_checkout_of_a_parent_and_a_summary_begins_with_the_largest() {
+fn the_edit_names_the_folder_of_a_parent_as_seen_from_the_working_directory() {
     let mut options = options();
     options.repositories[0].folder = "/repo/vendor/apps".into();
-    let mut objects = Vec::new();
-    for (parent, count) in (0..30).map(|it| (format!("root-{it}"), if it == 29 { 2 } else { 1 })) {
-        let names: Vec<_> = (0..count).map(|it| format!("{parent}-{it}")).collect();
-        let ids: Vec<_> = names.iter().map(|it| format!("{it}_helm.toolkit.fluxcd.io_HelmRelease")).collect();
-        objects.push(kustomization(&parent, json!({}), &ids.iter().map(String::as_str).collect::<Vec<_>>()));
-        objects.extend(names.iter().map(|it| helm_release(it, json!({}))));
-    }
+    let objects = [kustomization("root", json!({}), &[WEB]), helm_release("web", json!({}))];
     Outcome::with(&options, &[("prod", cluster(&objects))], &[]).assert_says(&[
-        ".gitkeep:\n  - From Kustomization flux-system/root-29 in vendor/apps/root-29, remove the HelmReleases",
-        "Smaller edits in further objects: 14\n",
+        ".gitkeep:\n  - From Kustomization flux-system/root in vendor/apps/root, remove HelmRelease",
     ]);
 }

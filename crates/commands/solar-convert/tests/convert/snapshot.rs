@@ -116,7 +116,7 @@ fn equal_values_from_separate_files_of_a_parent_stay_separate() {
         (["prod.yaml", "prod.yaml"], json!([values, null])),
     ] {
         let [lab, prod] = files.map(|it| parent_and_child(json!({ "valueFiles": [it] }), &values));
-        assert_eq!(split(&Outcome::of(&[("lab", lab), ("prod", prod)], &FILES), "shop"), expected);
+        assert_eq!(split(&Outcome::staged(&[("lab", lab), ("prod", prod)], &FILES), "shop"), expected);
     }
 }
 
@@ -157,7 +157,7 @@ fn only_the_values_of_a_base_that_no_overlay_sets_again_are_shared() {
             ("prod/web.yaml", &patch),
         ];
         assert_eq!(
-            split(&Outcome::of(&[("lab", site("lab")), ("prod", site("prod"))], &files), "web"),
+            split(&Outcome::staged(&[("lab", site("lab")), ("prod", site("prod"))], &files), "web"),
             expected
         );
     }
@@ -172,5 +172,5 @@ fn what_a_generator_reads_from_a_file_for_each_cluster_stays_separate() {
     let mut objects = ["lab", "prod"].map(|it| generated("shop", deployed(it, it, helm("v1")))).to_vec();
     objects.push(generator);
     let expected = json!([{ "size": 1 }, for_each_cluster(&json!({ "tag": "v1" }))]);
-    assert_eq!(split(&Outcome::of(&[("hub", objects)], &FILES), "shop"), expected);
+    assert_eq!(split(&Outcome::staged(&[("hub", objects)], &FILES), "shop"), expected);
 }

@@ -1,0 +1,43 @@
+//! Which clusters share a Release.
+
+use serde_json::{Value, json};
+
+use super::flux::{cluster, helm_release, kustomization};
+use super::identity::{releases, with_canary};
+use super::{CONFIG_MAP, Outcome, STAGES, options};
+
+fn web(version: &str) -> Vec<Value> {
+    let mut web = helm_release("web", json!({}));
+    web["spec"]["chart"]["spec"]["version"] = json!(version);
+    cluster(&[web])
+}
+
+#[test]
+fn clusters_only_share_a_release_that_has_stages_and_the_report_says_so() {
+    let separate = ["web/web-lab: lab", "web/web-prod: prod", "web/web: edge"];
+    for (options, files, version_of_lab, expected, sharing) in [
+        (options(), &[][..], "1.0.0", &separate[..], None),
+        (with_canary(), &[], "1.0.0", &["web/web: edge lab prod"], Some("web")),
+        (with_canary(), &[], "2.0.0", &["web/web-edge: edge", "web/web-prod: prod", "web/web: lab"], None),
+        (options(), &[STAGES], "1.0.0", &["web/web: edge lab prod"], Some("web")),
+        (with_canary(), &[STAGES], "2.0.0", &["web/web-edge: edge prod", "web/web: lab"], Some("web-edge")),
+    ] {
+        let clusters = [("edge", web("1.0.0")), ("lab", web(version_of_lab)), ("prod", web("1.0.0"))];
+        let outcome = Outcome::with(&options, &clusters, files);
+        assert_eq!(releases(&outcome), expected);
+        let named = outcome.printed.split_once("now share the chart version");
+        assert_eq!(named.and_then(|it| it.1.lines().nth(1)).map(str::trim), sharing, "{expected:?}");
+        assert_eq!(outcome.printed.contains("Each cluster has its own Release"), expected == separate);
+    }
+}
+
+#[test]
+fn clusters_only_share_an_overlay_under_stages() {
+    let shop = kustomization("shop", json!({ "images": [{ "name": "shop", "newTag": "v1" }] }), &[]);
+    let clusters = ["lab", "prod"].map(|it| (it, cluster(std::slice::from_ref(&shop))));
+    let files = [("shop/a.yaml", CONFIG_MAP)];
+    let overlays = |it: &Outcome| it.files.keys().filter(|it| it.ends_with("/kustomization.yaml")).count();
+    let (separate, staged) = (Outcome::of(&clusters, &files), Outcome::staged(&clusters, &files));
+    assert_eq!([&separate, &staged].map(overlays), [2, 1]);
+    assert_eq!([separate, staged].map(|it| it.printed.contains("now share an overlay")), [false, true]);
+}
