@@ -3,9 +3,11 @@
 use allowance::Allowance;
 use krm::package::KPTFILE;
 use krm::{Conflict, Package, PackageInfo, Strategy, Upstream};
-use solar_api::{GitPackage, PackageRevision, UpgradeStrategy};
+use solar_api::{GitLock, GitPackage, PackageRevision, UpgradeStrategy};
 use solar_core::package_revision::content_hash;
 use solar_core::package_revision::source::{self, Files, SourceError};
+
+use crate::outcome::KptfileFields;
 
 /// A published PackageRevision with its files.
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +71,9 @@ pub fn make(revision: &PackageRevision, sources: &[Published<'_>]) -> Result<Cre
             Ok(created(&package))
         }
         ([old, new, current], Some(upgrade)) => {
+            if let Err(why) = check_upstreams(old, new, current) {
+                return Err(SourceError::Refused(format!("{why}: delete this one, and create it again")));
+            }
             let strategy = match upgrade.strategy {
                 UpgradeStrategy::ResourceMerge => Strategy::ResourceMerge,
                 UpgradeStrategy::FastForward => Strategy::FastForward,
@@ -107,11 +112,48 @@ pub fn from_git(revision: &PackageRevision, commit: String, fetched: &Files) -> 
     Ok(Created { files: files(&package), conflicts: Vec::new() })
 }
 
+impl Published<'_> {
+    /// Returns what its Kptfile says that it was made from.
+    fn lock(&self) -> Option<GitLock> {
+        KptfileFields::read(self.files)?.upstream_lock?.git
+    }
+
+    /// Returns its lock if it was downloaded from git, and so stands for that commit.
+    fn download(&self) -> Option<GitLock> {
+        source::git(self.revision).and_then(|_| self.lock())
+    }
+}
+
+/// Refuses an upgrade whose merge would take upstream changes for local ones, or the other way round.
+fn check_upstreams(old: &Published<'_>, new: &Published<'_>, current: &Published<'_>) -> Result<(), String> {
+    let name = |it: &Published<'_>| it.revision.metadata.name.clone().unwrap_or_default();
+    let lock = current.lock().ok_or("the Kptfile of currentPackage has no upstreamLock")?;
+    let folder = |it: &GitLock| it.directory.trim_matches('/').to_owned();
+    let (own, next, download) = (upstream(old), upstream(new), old.download());
+    // Porch writes the address of a repository in place of its name, and may put a folder before the package.
+    let is_revision = (lock.repo == own.repo || lock.repo.contains(':'))
+        && format!("/{}", lock.ref_).ends_with(&format!("/{}", own.reference));
+    // A download may have been edited, so `current` cannot be its own base.
+    let is_commit = |it: &GitLock| it.commit == lock.commit && folder(it) == folder(&lock);
+    if !is_revision && (name(old) == name(current) || !download.as_ref().is_some_and(is_commit)) {
+        let GitLock { ref_, repo, .. } = lock;
+        return Err(format!(
+            "currentPackage is from `{ref_}` in `{repo}`, not from oldUpstream `{}`",
+            name(old)
+        ));
+    }
+    let place = |it: GitLock| (folder(&it), it.repo);
+    let is_same_folder = download.is_some() && download.map(place) == new.download().map(place);
+    if !is_same_folder && (own.repo, own.directory) != (next.repo, next.directory) {
+        return Err(format!("newUpstream `{}` is of another package than oldUpstream", name(new)));
+    }
+    Ok(())
+}
+
 /// Returns the upstream of an upgraded package. If it was cloned from the same git repository as `new`, that stays its upstream.
 fn upgraded_upstream(current: &Published<'_>, new: &Published<'_>) -> Upstream {
-    let lock = |it: &Published<'_>| it.revision.status.as_ref()?.upstream_lock.as_ref()?.git.clone();
-    match (lock(current), lock(new)) {
-        (Some(own), Some(lock)) if source::git(new.revision).is_some() && own.repo == lock.repo => {
+    match (current.lock(), new.download()) {
+        (Some(own), Some(lock)) if own.repo == lock.repo => {
             Upstream { repo: lock.repo, directory: lock.directory, reference: lock.ref_, commit: lock.commit }
         }
         _ => upstream(new),

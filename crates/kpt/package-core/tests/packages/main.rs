@@ -1347,6 +1347,65 @@ fn each_source_makes_its_files() {
 }
 
 #[test]
+fn an_upgrade_starts_from_what_the_lock_names_and_stays_in_that_package() {
+    let locked = |repo: &str, folder: &str, reference: &str, commit: &str| {
+        let git = format!("{{repo: '{repo}', directory: {folder}, ref: {reference}, commit: {commit}}}");
+        format!("{KPTFILE}upstreamLock: {{type: git, git: {git}}}\n")
+    };
+    let (url, of_web) = ("https://git.example/a", locked("fleet", "web", "web/v1", "hash"));
+    // Each name has the package, its number and perhaps its repository.
+    let all: BTreeMap<_, _> = [
+        ("web-1", KPTFILE.to_owned()),
+        ("web-2", KPTFILE.to_owned()),
+        ("web-1-other", KPTFILE.to_owned()),
+        ("db-1", KPTFILE.to_owned()),
+        ("shop-1", of_web.clone()),
+        ("till-1", of_web),
+        ("porch-1", locked(url, "/base/web", "base/web/v1", "abc")),
+        ("git-1", locked(url, "web", "v1", "abc")),
+        ("git-2", locked(url, "web", "v2", "def")),
+        ("gitnext-1", locked(url, "web", "v2", "def")),
+        ("gitdb-1", locked(url, "db", "v1", "abc")),
+        ("gitshop-1", locked(url, "/web", "main", "abc")),
+    ]
+    .into_iter()
+    .map(|(name, kptfile)| {
+        let parts: Vec<_> = name.split('-').collect();
+        let git = json!({ "cloneFrom": { "git": { "repo": url, "ref": "any", "directory": "any" } } });
+        let source = name.starts_with("git").then_some(git);
+        let spec = json!({ "packageName": parts[0], "repository": parts.get(2).unwrap_or(&"fleet"), "source": source });
+        let status = json!({ "revision": parts[1].parse::<i64>().unwrap() });
+        let object = revision(json!({ "metadata": { "name": name }, "spec": spec, "status": status }));
+        (name, (object, files(&[("Kptfile", &kptfile)])))
+    })
+    .collect();
+    for (names, expected) in [
+        (["web-1", "web-2", "shop-1"], ""),
+        (["web-1", "web-2", "porch-1"], ""),
+        (["git-1", "git-2", "gitshop-1"], ""),
+        (["git-1", "gitnext-1", "gitshop-1"], ""),
+        (["web-2", "web-2", "shop-1"], "is from `web/v1` in `fleet`, not from oldUpstream `web-2`"),
+        (["web-1-other", "web-2", "shop-1"], "not from oldUpstream"),
+        (["till-1", "web-2", "shop-1"], "not from oldUpstream"),
+        (["git-2", "git-2", "gitshop-1"], "not from oldUpstream"),
+        (["gitdb-1", "git-2", "gitshop-1"], "not from oldUpstream"),
+        (["gitshop-1", "git-2", "gitshop-1"], "not from oldUpstream"),
+        (["web-1", "web-2", "db-1"], "has no upstreamLock"),
+        (["web-1", "db-1", "shop-1"], "newUpstream `db-1` is of another package"),
+        (["web-1", "web-1-other", "shop-1"], "is of another package"),
+        (["git-1", "gitdb-1", "gitshop-1"], "is of another package"),
+    ] {
+        let [old, new, current] = names.map(|name| json!({ "name": name }));
+        let upgrade = json!({ "oldUpstream": old, "newUpstream": new, "currentPackage": current });
+        let wanted = revision(json!({ "spec": { "packageName": "shop", "source": { "upgrade": upgrade } } }));
+        let sources = names.map(|name| Published { revision: &all[name].0, files: &all[name].1 });
+        let error =
+            package_core::files::make(&wanted, &sources).err().map(|it| it.to_string()).unwrap_or_default();
+        assert!(error.contains(expected) && error.is_empty() == expected.is_empty(), "{names:?}: {error}");
+    }
+}
+
+#[test]
 fn only_faults_outside_of_the_package_are_tried_again() {
     let failed = RenderError::Failed("Kptfile: the file is empty".into());
     let expected = JobOutcome::Failed { fault: Fault::Input, message: "Kptfile: the file is empty".into() };
