@@ -193,6 +193,34 @@ fn a_new_pod_never_finds_the_password_of_another_revision() {
 }
 
 #[test]
+fn flux_decrypts_a_copy_with_only_the_entries_that_a_pod_reads() {
+    let Some((team, key)) = Team::new("entries").zip(Key::new()) else { return };
+    let (story, repository) = (&team.story, &team.repository);
+    story.send(Method::POST, &collection("Secret", "entries"), &keys("entries", &key));
+    repository.write(
+        "app/web.yaml",
+        "{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: web}}, \
+         template: {metadata: {labels: {app: web}}, spec: {containers: [{name: main, image: 'images.example/web:1', \
+         env: [{name: A, valueFrom: {secretKeyRef: {name: db, key: password}}}]}]}}}}",
+    );
+    repository.write("app/db.yaml", key.encrypt(&format!("{}  user: shop\n", secret("db", "first"))));
+    team.name(
+        "app",
+        &json!({ "restartOnConfig": true, "decryption": { "secretRef": { "name": "sops-keys" } } }),
+    );
+    team.merge("Begin");
+    story.next_chart("edge");
+    let _agent = story.connect_with_agent("edge");
+    story.until_installed_is("Target", "edge", "UpToDate");
+    let deployment = story.items(&format!("/apis/apps/v1/namespaces/{}/deployments", story.apps())).remove(0);
+    let name = &deployment["spec"]["template"]["spec"]["containers"][0]["env"][0]["valueFrom"]["secretKeyRef"]
+        ["name"];
+    let secrets = story.items(&collection("Secret", &story.apps()));
+    let copy = secrets.iter().find(|it| it["metadata"]["name"] == *name).unwrap();
+    assert_eq!(copy["data"], json!({ "password": BASE64_STANDARD.encode("first") }));
+}
+
+#[test]
 fn an_external_secret_that_is_not_synced_fails_the_canary_by_its_name() {
     let Some(team) = Team::new("external") else { return };
     let (story, repository) = (&team.story, &team.repository);

@@ -117,6 +117,59 @@ fn render_with_restarts(team: &Team) -> Vec<Value> {
 }
 
 #[test]
+fn a_pod_only_restarts_for_the_entries_that_it_reads() {
+    let Some((team, key)) = Team::new().zip(Key::new()) else { return };
+    let env = |field: &str, key: &str| json!({ "containers": [{ "env": [{ "valueFrom": { field: { "name": "c", "key": key } } }] }] });
+    let mounted = |source: Value, paths: &[&str]| {
+        let mounts: Vec<_> =
+            paths.iter().map(|it| json!({ "name": "v", "mountPath": "/a", "subPath": it })).collect();
+        json!({ "containers": [{ "volumeMounts": mounts }], "volumes": [{ "name": "v", "projected": { "sources": [source] } }] })
+    };
+    let map = || json!({ "configMap": { "name": "c" } });
+    let listed = |key: &str| json!({ "configMap": { "name": "c", "items": [{ "key": key, "path": "p" }] } });
+    // The entry `level` changes, and `password` stays.
+    let rows = [
+        (env("configMapKeyRef", "password"), false),
+        (env("configMapKeyRef", "level"), true),
+        (env("secretKeyRef", "password"), false),
+        (env("secretKeyRef", "level"), true),
+        (mounted(listed("password"), &[""]), false),
+        (mounted(listed("level"), &[""]), true),
+        (mounted(map(), &["password"]), false),
+        (mounted(map(), &["password", "level"]), true),
+        (mounted(map(), &["password", ""]), true),
+    ];
+    for (number, (spec, _)) in rows.iter().enumerate() {
+        team.write(
+            &format!("app/{number}.json"),
+            owner("Deployment", &format!("w{number}"), spec.clone()).to_string(),
+        );
+    }
+    let encrypted =
+        || key.encrypt(&format!("{}  level: info\ntype: example.com/own\n", secret("c", "sesame")));
+    let line = |text: &str| text.lines().find(|it| it.contains("level: ")).unwrap().to_owned();
+    let first = encrypted();
+    team.write("app/secret.yaml", &first);
+    team.write("app/map.yaml", config_map("c", "password: same, level: info"));
+    let before = render_with_restarts(&team);
+    // An edit with sops keeps the ciphertext of the other entries.
+    team.replace("app/secret.yaml", &line(&first), &line(&encrypted()));
+    team.replace("app/map.yaml", "info", "debug");
+    let after = render_with_restarts(&team);
+    let find =
+        |all: &[Value], name: &str| all.iter().find(|it| it["metadata"]["name"] == name).unwrap().clone();
+    for (number, (spec, restarts)) in rows.iter().enumerate() {
+        let name = format!("w{number}");
+        assert_eq!(find(&before, &name) != find(&after, &name), *restarts, "{spec}");
+    }
+    let pods = find(&after, "w2")["spec"]["template"]["spec"].take();
+    let name = pods["containers"][0]["env"][0]["valueFrom"]["secretKeyRef"]["name"].as_str().unwrap();
+    let copy = find(&after.iter().filter_map(encrypted_secret).collect::<Vec<_>>(), name);
+    assert_eq!(copy["stringData"].as_object().unwrap().keys().collect::<Vec<_>>(), ["password"]);
+    assert!(copy["type"].is_null() && copy["sops"].is_object(), "{copy}");
+}
+
+#[test]
 fn pods_require_a_copy_of_an_encrypted_secret_whose_name_follows_its_content() {
     let Some((team, key)) = Team::new().zip(Key::new()) else { return };
     let spec = |name: &str, optional: bool| {
