@@ -2,6 +2,7 @@
 
 mod edit;
 mod protection;
+mod size;
 #[cfg(test)]
 mod tests;
 
@@ -134,6 +135,7 @@ pub(super) fn decide(
     if manifest.key.own_kind() == Some("Target") {
         note_commit(&mut step, object);
     }
+    step.after.iter().try_for_each(|it| size::check(&manifest.key, it))?;
     Ok(step)
 }
 
