@@ -89,9 +89,7 @@ impl Programs {
         let unfinished = |why: String| Failure::Unfinished(format!("`{name}` {why}"));
         match cause {
             Cause::Missing => Failure::Missing,
-            Cause::Start(error) => unfinished(format!("cannot be run: {error}")),
-            Cause::Read(error) => unfinished(format!("cannot be read: {error}")),
-            Cause::Wait(error) => unfinished(format!("cannot be awaited: {error}")),
+            Cause::Io(error) => unfinished(format!("cannot be run: {error}")),
             Cause::TimedOut => {
                 unfinished(format!("has not finished within {:?}, and was stopped (--timeout)", self.timeout))
             }

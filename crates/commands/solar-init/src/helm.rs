@@ -134,7 +134,7 @@ fn describe(failure: Failure) -> String {
         Failure::Missing => {
             "`helm` is not on the PATH: install it, because it installs the controller".to_owned()
         }
-        Failure::Start(error) | Failure::Read(error) | Failure::Wait(error) => {
+        Failure::Io(error) => {
             format!("cannot run Helm: {error}")
         }
         Failure::TooMuchOutput | Failure::TimedOut | Failure::Interrupted => {

@@ -1,9 +1,7 @@
 //! Runs Helm or kustomize within limits, and without access to a cluster or to the user's settings for them.
 
-use std::fs::{self, Permissions};
-use std::io;
-use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
+use std::{fs, io};
 
 use serde_json::Value;
 use solar_process::{Failure as Cause, Limits};
@@ -71,10 +69,7 @@ fn unwritable(error: io::Error) -> Failure {
 
 impl Workplace {
     pub fn new(timeout: Duration, flag: &'static str) -> Result<Self, Failure> {
-        let folder = tempfile::Builder::new()
-            .prefix("solar-render-")
-            .permissions(Permissions::from_mode(0o700))
-            .tempdir();
+        let folder = solar_input::write::private_folder("solar-render-");
         Ok(Self { folder: folder.map_err(unwritable)?, timeout, flag, private: Private::default() })
     }
 
@@ -99,9 +94,7 @@ impl Workplace {
         let title = if program == "helm" { "Helm" } else { program };
         match cause {
             Cause::Missing => Failure::Missing(format!("`{program}` is not on the PATH")),
-            Cause::Start(error) => Failure::Broken(format!("`{program}` cannot be run: {error}")),
-            Cause::Read(error) => Failure::Broken(format!("the output of {title} cannot be read: {error}")),
-            Cause::Wait(error) => Failure::Broken(format!("`{program}` cannot be awaited: {error}")),
+            Cause::Io(error) => Failure::Broken(format!("`{program}` cannot be run: {error}")),
             Cause::TooMuchOutput => {
                 Failure::Refused(format!("its chart renders more than {} MiB", MAX_OUTPUT >> 20))
             }

@@ -1,4 +1,4 @@
-//! Writes a whole file or nothing, so that a kill leaves no half of one.
+//! Writes a whole file or nothing, so that a kill leaves no half of one. Also makes room for temporary files.
 
 use std::fs::Permissions;
 use std::io::{self, Write as _};
@@ -23,4 +23,9 @@ pub fn whole(path: &Path, content: &[u8], mode: u32, existing: Existing) -> io::
     file.as_file().sync_all()?;
     let stored = if existing == Existing::Keep { file.persist_noclobber(path) } else { file.persist(path) };
     stored.map(drop).map_err(|it| it.error)
+}
+
+/// Creates a temporary folder that only the user can read.
+pub fn private_folder(prefix: &str) -> io::Result<tempfile::TempDir> {
+    tempfile::Builder::new().prefix(prefix).permissions(Permissions::from_mode(0o700)).tempdir()
 }

@@ -27,12 +27,8 @@ pub struct Limits {
 pub enum Failure {
     /// It is not on the `PATH`.
     Missing,
-    /// It cannot be started.
-    Start(io::Error),
-    /// Its output cannot be read.
-    Read(io::Error),
-    /// Its exit status cannot be read.
-    Wait(io::Error),
+    /// It cannot be started, or its output or its exit status cannot be read.
+    Io(io::Error),
     /// It has exceeded [`Limits::output`].
     TooMuchOutput,
     /// It has exceeded [`Limits::time`].
@@ -60,7 +56,7 @@ pub async fn run(
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let mut group = command.spawn().map(Group).map_err(|error| match error.kind() {
         io::ErrorKind::NotFound => Failure::Missing,
-        _ => Failure::Start(error),
+        _ => Failure::Io(error),
     })?;
     #[cfg(target_os = "linux")]
     if let Some(bytes) = limits.memory {
@@ -99,7 +95,7 @@ impl Group {
     async fn output(&mut self, limit: u64) -> Result<Vec<u8>, Failure> {
         let (stdout, stderr) = (self.0.stdout.take(), self.0.stderr.take());
         let (printed, errors) = tokio::try_join!(biased; read(stdout, limit), read(stderr, limit))?;
-        let status = self.0.wait().await.map_err(Failure::Wait)?;
+        let status = self.0.wait().await.map_err(Failure::Io)?;
         if status.success() { Ok(printed) } else { Err(Failure::Exited { status, errors }) }
     }
 
@@ -120,7 +116,7 @@ impl Drop for Group {
 async fn read(pipe: Option<impl AsyncRead + Unpin>, limit: u64) -> Result<Vec<u8>, Failure> {
     let mut bytes = Vec::new();
     if let Some(pipe) = pipe {
-        pipe.take(limit + 1).read_to_end(&mut bytes).await.map_err(Failure::Read)?;
+        pipe.take(limit + 1).read_to_end(&mut bytes).await.map_err(Failure::Io)?;
     }
     if bytes.len() as u64 > limit { Err(Failure::TooMuchOutput) } else { Ok(bytes) }
 }

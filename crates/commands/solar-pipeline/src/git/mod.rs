@@ -28,7 +28,7 @@ fn describe(failure: Failure) -> String {
             .collect::<Vec<_>>()
             .join(" "),
         Failure::Missing => "`git` is not on the PATH".to_owned(),
-        Failure::Start(error) | Failure::Read(error) | Failure::Wait(error) => error.to_string(),
+        Failure::Io(error) => error.to_string(),
         Failure::TooMuchOutput | Failure::TimedOut | Failure::Interrupted => {
             "`git` has not finished".to_owned()
         }
