@@ -1,10 +1,8 @@
 //! Paths of fields in an object, their hashes, and the field managers that own them. A list counts as one field, unless a path
 //! goes on with the index of an item.
 
-use std::fmt::Write as _;
-
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
+use solar_core::naming::hash::sha256_hex;
 
 /// The keys that lead to a field.
 pub type Path = Vec<String>;
@@ -16,10 +14,7 @@ pub const MANAGER: &str = "solar-apply";
 pub fn hash(value: &Value) -> String {
     let mut sorted = value.clone();
     sorted.sort_all_objects();
-    Sha256::digest(sorted.to_string())[..8].iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+    sha256_hex(sorted.to_string().as_bytes())[..16].to_owned()
 }
 
 /// Returns the field at `path`.
