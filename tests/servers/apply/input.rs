@@ -16,13 +16,15 @@ fn a_mistake_names_its_file_and_field_and_nothing_is_written_or_pruned() {
         team.remove("db");
         team.write("Target", "edge", TARGET);
         let release =
-            |more| manifest("Release", "bad", &format!("componentVersionRef: {{name: app}}, {more}"));
+            |more: &str| manifest("Release", "bad", &format!("componentVersionRef: {{name: app}}, {more}"));
         for (text, field) in [
             (release("valuez: {}"), "valuez"),
             (release("targetNamespace: [a]"), "targetNamespace"),
             (release("rollout: {gate: Never}"), "gate"),
             (release("rollout: {stages: [{name: a, soak: soon}]}"), "soak"),
             (release("values: {a: ["), "line"),
+            (release(&format!("values: {{a: {}}}", "b".repeat(2_000_000))), "1.5 MiB"),
+            (manifest("Target", "bad", &format!("{TARGET}, userdata: {{store: 0123}}")), "spec.userdata"),
             (manifest("Release", "bad", BROKEN), "version"),
             (manifest("Target", "Bad_Name", TARGET), "can be named"),
             ("{apiVersion: solar.example/v1, kind: Pin, metadata: {name: bad}}".to_owned(), "apiVersion"),

@@ -10,6 +10,7 @@ use solar_process::git;
 use tempfile::TempDir;
 use tokio_util::sync::CancellationToken;
 
+use crate::mirror::unwritable;
 use crate::programs::Programs;
 use crate::{Sources, defaults, root};
 
@@ -33,10 +34,6 @@ fn real(path: &Path) -> PathBuf {
     let mut existing =
         path.ancestors().filter_map(|it| Some((it.canonicalize().ok()?, path.strip_prefix(it).ok()?)));
     existing.next().map_or_else(|| path.clone(), |(start, rest)| root::join(&start, rest))
-}
-
-fn unwritable(error: impl std::error::Error) -> String {
-    format!("a temporary folder cannot be written: {error}")
 }
 
 impl Commit {
@@ -98,12 +95,12 @@ impl Commit {
             .collect()
     }
 
-    /// Keeps only the last value of each key that one of the controller's objects repeats in the copy.
-    pub fn drop_repeated_keys(&self) -> Result<(), String> {
+    /// Rewrites the files of the copy that only kubectl accepts, such as one with a repeated key, as kubectl reads them.
+    pub fn read_as_kubectl(&self) -> Result<(), String> {
         let all = Sources::list(std::slice::from_ref(&self.copy), true)?.files;
         // A link may lead out of the copy.
         for path in all.iter().map(|it| &it.path).filter(|it| !it.is_symlink()) {
-            let text = solar_input::text(path).ok().and_then(|it| solar_input::without_repeated_keys(&it));
+            let text = solar_input::text(path).ok().and_then(|it| solar_input::as_kubectl_reads(&it));
             text.map_or(Ok(()), |it| std::fs::write(path, it)).map_err(unwritable)?;
         }
         Ok(())

@@ -86,8 +86,7 @@ impl Fleet {
     pub fn objects(&self, context: &Context<'_>) -> Result<Vec<(Origin, Value)>, Vec<String>> {
         self.inputs.check(context)?;
         let shown = context.root.show(&self.folder);
-        let unwritable =
-            |error: std::io::Error| vec![format!("{shown}: a temporary file cannot be written: {error}")];
+        let unwritable = |error| vec![format!("{shown}: {}", crate::mirror::unwritable(error))];
         let wrapper = tempfile::Builder::new().prefix("solar-build-").tempdir().map_err(unwritable)?;
         let start = wrapper.path().canonicalize().map_err(unwritable)?;
         // kustomize takes no absolute path of a folder.

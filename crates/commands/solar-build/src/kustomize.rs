@@ -265,6 +265,7 @@ impl Walk<'_> {
         plugins_of: Option<&Path>,
     ) -> Result<(), String> {
         let documents = if let Some(documents) = inline(path) {
+            solar_input::check_separators(path)?;
             documents
         } else if path.contains('\n') {
             // Broken YAML, which kustomize names.

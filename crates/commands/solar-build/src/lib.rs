@@ -100,29 +100,23 @@ pub struct BuildResult {
     pub read: Reads,
 }
 
+impl BuildResult {
+    /// Returns the result of a build that could not begin.
+    pub fn failed(why: String) -> Self {
+        let (warnings, unfrozen, read) = Default::default();
+        Self { objects: Err(vec![why]), warnings, unfrozen, root: None, read }
+    }
+}
+
 /// Builds the folders and merges the values files that the Releases in `sources` name. Writes only temporary files.
 ///
 /// It blocks, and must not be called from an async task.
-pub fn build(sources: &Sources, options: &Options<'_>) -> BuildResult {
-    build_with(sources, options, Access::default())
-}
-
-/// Like [`build`], with more `access` to the dependencies of charts.
-pub fn build_with(sources: &Sources, options: &Options<'_>, access: Access<'_>) -> BuildResult {
-    let failed = |why| BuildResult {
-        objects: Err(vec![why]),
-        warnings: Vec::new(),
-        unfrozen: Vec::new(),
-        root: None,
-        read: Reads::default(),
-    };
-    let programs = match Programs::new(options.timeout, options.cancel.clone()) {
-        Ok(programs) => programs,
-        Err(why) => return failed(why),
-    };
-    let (root, checkout) = match open_root(sources, options, &programs) {
+pub fn build(sources: &Sources, options: &Options<'_>, access: Access<'_>) -> BuildResult {
+    let opened = Programs::new(options.timeout, options.cancel.clone())
+        .and_then(|programs| Ok((open_root(sources, options, &programs)?, programs)));
+    let ((root, checkout), programs) = match opened {
         Ok(opened) => opened,
-        Err(why) => return failed(why),
+        Err(why) => return BuildResult::failed(why),
     };
     let context = Context::new(root, &programs, access);
     let top = options.commit.map(Commit::top).or(checkout.as_ref().map(|it| &*it.top));

@@ -1,6 +1,6 @@
 //! A temporary stand-in for a folder, in which single files can be replaced while all relative paths keep working.
 
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
@@ -17,8 +17,7 @@ pub(crate) struct Mirror {
 impl Mirror {
     pub fn of(original: &Path) -> Result<Self, String> {
         let make = || {
-            let private = fs::Permissions::from_mode(0o700);
-            let temporary = tempfile::Builder::new().prefix("solar-draft-").permissions(private).tempdir()?;
+            let temporary = solar_input::write::private_folder("solar-draft-")?;
             let top = temporary.path().canonicalize()?.join("top");
             open(&top, original)?;
             Ok(Self { original: original.to_owned(), top, _temporary: temporary })
@@ -60,7 +59,7 @@ impl Mirror {
     }
 }
 
-fn unwritable(error: io::Error) -> String {
+pub(crate) fn unwritable(error: io::Error) -> String {
     format!("cannot write temporary files: {error}")
 }
 

@@ -55,7 +55,7 @@ impl Builder<'_> {
             cancel,
             progress: &progress,
         };
-        let outcome = solar_build::build_with(sources, &options, self.access);
+        let outcome = solar_build::build(sources, &options, self.access);
         line.get().iter().for_each(|line| line.finish());
         outcome
     }

@@ -1,7 +1,7 @@
 //! Reads the files and manifests that the user names, in the encodings in which people save them. Also writes whole files.
 
 pub mod filters;
-mod repeated;
+mod own_kinds;
 pub mod write;
 mod yaml;
 
@@ -12,6 +12,7 @@ use std::path::Path;
 use kyaml::ParseError;
 use serde_json::Value;
 
+use self::own_kinds::OWN_GROUP;
 use self::yaml::Joined;
 
 /// The largest file, in bytes.
@@ -61,9 +62,6 @@ fn read(text: &str, joined: Joined) -> Result<Vec<Value>, ParseError> {
     let is_json = text.trim_start().starts_with('{');
     let json: Option<Result<Vec<Value>, _>> =
         is_json.then(|| serde_json::Deserializer::from_str(text).into_iter().collect());
-    if matches!(json, Some(Ok(_))) && joined.checks_own_kinds() && text.contains(repeated::OWN_GROUP) {
-        repeated::check_json(text)?;
-    }
     let mut documents = json.and_then(Result::ok).map_or_else(|| yaml::documents(text, joined), Ok)?;
     documents.iter_mut().for_each(convert_numbers);
     Ok(documents)
@@ -85,31 +83,33 @@ pub fn objects(text: &str) -> Result<Vec<Value>, String> {
 }
 
 /// Like [`objects`], for a file that a person has written. Refuses two objects without `---` between them: the second would
-/// replace the first, and the lost object would then be deleted from the cluster. Also refuses any repeated key in
-/// one of the controller's objects.
+/// replace the first, and the lost object would then be deleted from the cluster. In one of the controller's objects, it
+/// also refuses a repeated key, and a number in `userdata` that would not print as it is written.
 pub fn written_objects(text: &str) -> Result<Vec<Value>, String> {
-    filters::check(text.as_bytes())?;
-    read(text, Joined::Refused).map(flattened).map_err(sentence)
+    checked(text, Joined::Refused)
 }
 
-/// Returns `text` with only the last value of each key, if [`written_objects`] refuses it for nothing but a repeated key.
-pub fn without_repeated_keys(text: &str) -> Option<String> {
-    if !text.contains(repeated::OWN_GROUP) || read(text, Joined::Refused).is_ok() {
-        return None;
-    }
-    let documents = read(text, Joined::RefusedAlone).ok()?;
+fn checked(text: &str, joined: Joined) -> Result<Vec<Value>, String> {
+    filters::check(text.as_bytes())?;
+    let documents = read(text, joined).map_err(sentence)?;
+    own_kinds::check(text).map(|()| flattened(documents))
+}
+
+/// Returns `text` as JSON, if [`written_objects`] refuses it for nothing but a repeated key or a number.
+pub fn as_kubectl_reads(text: &str) -> Option<String> {
+    own_kinds::check(text).err()?;
+    let documents = read(text, Joined::Refused).ok()?;
     Some(documents.iter().filter(|it| !it.is_null()).map(Value::to_string).collect::<Vec<_>>().join("\n"))
 }
 
 /// Like [`written_objects`], but refuses any key that a map has twice with different values.
 pub fn strict_objects(text: &str) -> Result<Vec<Value>, String> {
-    filters::check(text.as_bytes())?;
-    read(text, Joined::RefusedAnywhere).map(flattened).map_err(sentence)
+    checked(text, Joined::RefusedAnywhere)
 }
 
 /// Refuses what [`written_objects`] refuses beyond [`objects`], in a file that another program reads. All other faults are left to that program.
 pub fn check_separators(text: &str) -> Result<(), String> {
-    let may_repeat = text.contains(repeated::OWN_GROUP)
+    let may_repeat = text.contains(OWN_GROUP)
         || text.split("\n---").any(|it| it.lines().filter(|line| line.starts_with("kind:")).count() > 1);
     if may_repeat && documents(text).is_ok() { written_objects(text).map(drop) } else { Ok(()) }
 }
@@ -141,13 +141,18 @@ fn convert_numbers(value: &mut Value) {
 
 /// Removes the fields without a value from a manifest, as an API server does. In values and userdata, null has a meaning.
 pub fn drop_nulls(manifest: &mut Value) {
-    match manifest {
+    drop_nulls_except(manifest, &["values", "userdata"]);
+}
+
+/// Removes the fields without a value, except within the fields named `free`.
+pub fn drop_nulls_except(value: &mut Value, free: &[&str]) {
+    match value {
         Value::Object(fields) => {
-            fields.retain(|_, value| !value.is_null());
-            let typed = fields.iter_mut().filter(|(key, _)| !["values", "userdata"].contains(&key.as_str()));
-            typed.for_each(|(_, value)| drop_nulls(value));
+            fields.retain(|_, it| !it.is_null());
+            let typed = fields.iter_mut().filter(|(key, _)| !free.contains(&key.as_str()));
+            typed.for_each(|(_, it)| drop_nulls_except(it, free));
         }
-        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        Value::Array(items) => items.iter_mut().for_each(|it| drop_nulls_except(it, free)),
         _ => {}
     }
 }

@@ -6,8 +6,6 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use kyaml::{Kind, Node, ParseError, Style};
 use serde_json::{Map, Number, Value};
 
-use crate::repeated::Maps;
-
 /// The maximum nesting of a manifest, as for objects from an API server.
 const MAX_DEPTH: usize = 128;
 /// The most bytes that the aliases of a document may stand for.
@@ -22,17 +20,9 @@ pub(super) enum Joined {
     #[default]
     LastWins,
     /// They are refused, and nothing else is.
-    RefusedAlone,
-    /// A key that one of the controller's objects has twice is refused, too.
     Refused,
     /// Any other key that a map has twice is refused, too.
     RefusedAnywhere,
-}
-
-impl Joined {
-    pub fn checks_own_kinds(self) -> bool {
-        matches!(self, Self::Refused | Self::RefusedAnywhere)
-    }
 }
 
 /// Returns the documents that are not empty. An error never quotes the text, which may be a Secret.
@@ -57,7 +47,6 @@ struct Reader {
     joined: Joined,
     anchors: HashMap<String, Value>,
     aliased: usize,
-    maps: Maps,
 }
 
 impl Reader {
@@ -86,9 +75,6 @@ impl Reader {
     /// The last entry for a key wins, even if it comes from `<<`.
     fn mapping(&mut self, node: &Node, depth: usize) -> Result<Map<String, Value>, ParseError> {
         let (mut fields, mut identity) = (Map::new(), Map::new());
-        if self.joined.checks_own_kinds() {
-            self.maps.open();
-        }
         for (key, value) in node.pairs() {
             if key.tag != "!!merge" {
                 let name = text_of_key(self.value(key, depth)?);
@@ -102,7 +88,6 @@ impl Reader {
                         if identifies { "put a line `---` between two objects" } else { "join the two" };
                     return Err(error(key, &format!("`{name}` is set twice: {remedy}")));
                 }
-                self.maps.add(&name, value.as_str(), key.line);
                 fields.insert(name, value);
                 continue;
             }
@@ -117,7 +102,6 @@ impl Reader {
                 fields.extend(source);
             }
         }
-        self.maps.close()?;
         Ok(fields)
     }
 }
@@ -135,7 +119,7 @@ fn fits(value: &Value, depth: usize, bytes: &mut usize) -> bool {
     depth <= MAX_DEPTH && *bytes <= MAX_ALIASED && inner.all(|it| fits(it, depth + 1, bytes))
 }
 
-fn scalar(node: &Node) -> Option<Value> {
+pub(super) fn scalar(node: &Node) -> Option<Value> {
     let text = node.value.as_str();
     let may_be_boolean = node.tag == "!!bool" || node.style == Style::Plain && !node.explicit_tag;
     match &*node.tag {

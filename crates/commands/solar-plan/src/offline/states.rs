@@ -39,15 +39,7 @@ fn build(
 ) -> BuildResult {
     let sources = match Sources::list(paths, request.recursive) {
         Ok(sources) => sources,
-        Err(why) => {
-            return BuildResult {
-                objects: Err(vec![why]),
-                warnings: Vec::new(),
-                unfrozen: Vec::new(),
-                root: None,
-                read: Default::default(),
-            };
-        }
+        Err(why) => return BuildResult::failed(why),
     };
     let mut outcome = request.folders.build(
         &sources,
@@ -76,7 +68,7 @@ impl States {
             live.extend(objects.map_err(|why| vec![format!("--targets: {why}")])?);
         }
         let Earlier { outcome: mut old, mut warnings, mut doubts } = match request.from_git {
-            Some(revision) => of_commit(request, revision, RepeatedKeys::Refused, cancel)?,
+            Some(revision) => of_commit(request, revision, Reading::Strict, cancel)?,
             None => Earlier { outcome: of_files(request, cancel)?, warnings: Vec::new(), doubts: Vec::new() },
         };
         let paths: Vec<_> =
@@ -91,7 +83,7 @@ impl States {
         if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
             let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}"));
             let mut tried = parents.map_while(|parent| {
-                Some((of_commit(request, &parent, RepeatedKeys::Refused, cancel).ok()?, parent))
+                Some((of_commit(request, &parent, Reading::Strict, cancel).ok()?, parent))
             });
             let sentence =
                 |how: &str| format!("{revision} cannot be built, so this plan {how}: {}", errors[0]);
@@ -100,10 +92,12 @@ impl States {
                 doubts.push(sentence(&format!("starts from {parent}")));
                 old = earlier.outcome;
             } else {
-                // But kubectl and earlier releases apply a repeated key, so all recent commits may have one.
-                let earlier = of_commit(request, revision, RepeatedKeys::LastWins, cancel)?;
+                // But kubectl and earlier releases apply a repeated key or a number such as 0123, so all recent commits may have one.
+                let earlier = of_commit(request, revision, Reading::AsKubectl, cancel)?;
                 if earlier.outcome.objects.is_ok() {
-                    warnings.push(sentence("takes the last value of each repeated key"));
+                    warnings.push(sentence(
+                        "reads its numbers as kubectl does, and takes the last value of each repeated key",
+                    ));
                     (doubts, old) = (earlier.doubts, earlier.outcome);
                 }
             }
@@ -125,7 +119,7 @@ impl States {
         let history =
             comparison.filter(|_| !resumed.is_empty()).map_or_else(History::default, |it| it.history());
         let (backlogs, unknown) = backlog::find(resumed, &history, namespace, |commit| {
-            of_commit(request, commit, RepeatedKeys::Refused, cancel).ok()?.outcome.objects.ok()
+            of_commit(request, commit, Reading::Strict, cancel).ok()?.outcome.objects.ok()
         });
         doubts.extend(backlog::doubt(&unknown));
         Ok(Self { old, new, backlogs, live, warnings, doubts })
@@ -148,16 +142,16 @@ fn of_files(request: &Request<'_>, cancel: &CancellationToken) -> Result<BuildRe
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum RepeatedKeys {
-    Refused,
-    LastWins,
+enum Reading {
+    Strict,
+    AsKubectl,
 }
 
 /// Builds the paths of `-f` as they were at `revision`.
 fn of_commit(
     request: &Request<'_>,
     revision: &str,
-    keys: RepeatedKeys,
+    reading: Reading,
     cancel: &CancellationToken,
 ) -> Result<Earlier, Vec<String>> {
     let (mut warnings, mut doubts) = (Vec::new(), Vec::new());
@@ -169,8 +163,8 @@ fn of_commit(
     }
     let commit =
         Commit::copy(revision, &request.files[0], request.folders.timeout, cancel).map_err(failed)?;
-    if keys == RepeatedKeys::LastWins {
-        commit.drop_repeated_keys().map_err(failed)?;
+    if reading == Reading::AsKubectl {
+        commit.read_as_kubectl().map_err(failed)?;
     }
     if commit.is_ahead {
         warnings.push(format!(
@@ -189,10 +183,9 @@ fn of_commit(
         earlier.extend(copy.exists().then_some(copy));
     }
     let place = Place { root: Some(commit.top()), commit: Some(&commit), ..Place::default() };
-    let BuildResult { objects, warnings: of_build, unfrozen, root, read: files } =
-        build(request, &earlier, place, cancel);
+    let built = build(request, &earlier, place, cancel);
     let shorten = |texts: Vec<String>| texts.iter().map(|it| commit.shorten(it)).collect::<Vec<_>>();
-    let mut objects = objects.map_err(shorten);
+    let mut objects = built.objects.map_err(shorten);
     objects.iter_mut().flatten().for_each(|it| it.file = commit.shorten(&it.file));
     let read: BTreeSet<_> = objects.iter().flatten().map(|it| &it.file).collect();
     let outside =
@@ -209,7 +202,7 @@ fn of_commit(
         ));
     }
     Ok(Earlier {
-        outcome: BuildResult { objects, warnings: shorten(of_build), unfrozen, root, read: files },
+        outcome: BuildResult { objects, warnings: shorten(built.warnings), ..built },
         warnings,
         doubts,
     })
