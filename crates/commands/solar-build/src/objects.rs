@@ -8,7 +8,7 @@ use solar_api::HealthCheck;
 
 use crate::context::Context;
 use crate::parallel::lock;
-use crate::{helm, ignore, kustomize, output, release, sources};
+use crate::{helm, ignore, kustomize, output, release, sops, sources};
 
 /// Argo CD skips a file with this text.
 const SKIP_MARK: &str = "+argocd:skip-file-rendering";
@@ -137,10 +137,7 @@ pub(crate) fn is_external_secret(object: &Value) -> bool {
 
 /// Returns whether `object` is a Secret with something to read.
 pub(crate) fn is_filled_secret(object: &Value) -> bool {
-    let mut entries = ["data", "stringData"].into_iter().filter_map(|it| object[it].as_object()).flatten();
-    object["kind"] == "Secret"
-        && object["apiVersion"] == "v1"
-        && entries.any(|(_, it)| !it.is_null() && it != "")
+    object["kind"] == "Secret" && object["apiVersion"] == "v1" && sops::entries(object).next().is_some()
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Returns how many programs run at once. They also wait for disks and networks, so there are more than cores.
-pub(crate) fn width() -> usize {
+pub fn width() -> usize {
     std::thread::available_parallelism().map_or(2, |cores| (cores.get() * 2).min(16))
 }
 

@@ -67,7 +67,7 @@ fn first_ciphertext(value: &Value) -> Option<String> {
 }
 
 /// Returns the entries of a Secret that are not empty, each with its field and its key.
-fn entries(secret: &Value) -> impl Iterator<Item = (&'static str, &str, &Value)> {
+pub(crate) fn entries(secret: &Value) -> impl Iterator<Item = (&'static str, &str, &Value)> {
     let all = ENTRIES.into_iter().flat_map(|field| {
         secret[field].as_object().into_iter().flatten().map(move |(key, value)| (field, key.as_str(), value))
     });

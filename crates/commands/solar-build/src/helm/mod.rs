@@ -20,6 +20,7 @@ use tokio::process::Command;
 use self::dependency::{Dependency, Remote, Supply};
 pub use self::fetch::{Access, PlainHttp};
 use crate::context::Context;
+use crate::mirror::unwritable;
 use crate::parallel::lock;
 use crate::root::Entry;
 use crate::unbuilt::{Unbuilt, faults};
@@ -86,16 +87,24 @@ pub(crate) fn files(
                 context.warn(format!("{shown}/{path} {doubt}"));
             }
         }
-        if path.starts_with("templates/") && text.split("\n---").any(is_filled_secret) {
+        if path.starts_with("templates/") && text.split("\n---").any(has_literal_secret) {
             context.warn(format!("{shown}/{path}: a Secret {}", objects::READABLE_SECRET));
         }
     }
     if errors.is_empty() { Ok(files) } else { Err(faults(errors)) }
 }
 
-fn is_filled_secret(template: &str) -> bool {
+/// Returns whether a document of a template is a Secret whose data is written out. Data with actions comes from elsewhere.
+fn has_literal_secret(template: &str) -> bool {
+    // An action that ends a block prints nothing.
+    let lines = template.lines().filter(|it| it.trim_matches(['{', '}', '-', ' ']) != "end");
+    let mut lines = lines.skip_while(|it| !it.starts_with("data:") && !it.starts_with("stringData:"));
+    let is_inner = |it: &&str| !it.starts_with(char::is_alphabetic);
+    let data = lines.next().into_iter().chain(lines.take_while(is_inner)).collect::<Vec<_>>().join("\n");
     template.lines().any(|line| line.trim_end() == "kind: Secret")
-        && template.lines().any(|line| line.starts_with("data:") || line.starts_with("stringData:"))
+        && !data.contains("{{")
+        && solar_input::objects(&format!("apiVersion: v1\nkind: Secret\n{data}"))
+            .is_ok_and(|all| all.iter().any(objects::is_filled_secret))
 }
 
 /// Returns whether Helm can make objects of the file `path` in a chart or in one of its dependencies.
@@ -265,17 +274,11 @@ fn only_archive(folder: &Path) -> Result<Archive, String> {
 }
 
 pub(crate) fn temporary() -> Result<TempDir, String> {
-    use std::os::unix::fs::PermissionsExt as _;
-    let folder = tempfile::Builder::new()
-        .prefix("solar-build-")
-        .permissions(fs::Permissions::from_mode(0o700))
-        .tempdir();
-    folder.map_err(|error| format!("cannot create a temporary folder: {error}"))
+    solar_input::write::private_folder("solar-build-").map_err(unwritable)
 }
 
 pub(crate) fn write(path: &Path, bytes: &[u8]) -> Result<(), String> {
-    let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, bytes));
-    written.map_err(|error| format!("cannot write a temporary file: {error}"))
+    path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, bytes)).map_err(unwritable)
 }
 
 fn copy_files(entries: &[Entry], to: &Path) -> Result<(), String> {
@@ -288,4 +291,32 @@ fn copy_files(entries: &[Entry], to: &Path) -> Result<(), String> {
         write(&to.join(name), &bytes)?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_data_that_a_template_spells_out_is_readable() {
+        for (rest, expected) in [
+            ("stringData:\n  password: sesame", true),
+            ("data: {password: c2VzYW1l}\ntype: {{ .Values.type }}", true),
+            ("stringData:\n  password: sesame\n{{- end }}", true),
+            ("data:\n  password: {{ .Values.password | b64enc | quote }}", false),
+            ("stringData:\n  type: helm\n  url: '{{ .Values.url }}'", false),
+            ("stringData:\n  config: |\n    level: info\n{{ toYaml .Values.config | indent 4 }}", false),
+            (
+                "data:\n{{- range $key, $value := .Values.secrets }}\n  {{ $key }}: {{ $value }}\n{{- end }}",
+                false,
+            ),
+            ("data: {}", false),
+            ("data:\n  ca.crt: ''", false),
+            ("type: Opaque", false),
+        ] {
+            let template = format!(
+                "{{{{- if .Values.on }}}}\nkind: Secret\nmetadata:\n  name: {{{{ .Release.Name }}}}\n{rest}\n"
+            );
+            assert_eq!(super::has_literal_secret(&template), expected, "{rest}");
+            assert!(!super::has_literal_secret(&template.replace("Secret", "ConfigMap")));
+        }
+    }
 }
