@@ -53,7 +53,7 @@ fn the_checksum_of_a_folder_is_hidden_and_covers_all_but_patches() {
     plan(&repository, FLAGS).is(0, &["config-checksum: <hidden>"]);
     repository.commit("Restart");
     repository.replace("app/db.yaml", "sesame", "other");
-    plan(&repository, FLAGS).is(0, &["config-checksum: <hidden, new>"]).lacks("no Pod restarts");
+    plan(&repository, FLAGS).is(0, &["config-checksum: <hidden, new>"]).lacks("do not restart");
     assert_eq!(
         plan(&repository, "--render -o json").groups(),
         ["a, b, canary: change Deployment web, change Secret db"]
@@ -89,4 +89,45 @@ fn only_restart_on_config_makes_pods_try_an_encrypted_secret() {
         .is(0, &["Secret db-"])
         .lacks("warning")
         .lacks("delete");
+}
+
+#[test]
+fn the_readers_of_a_change_are_also_found_in_other_workloads_of_its_namespace() {
+    let Some(repository) = fleet() else { return };
+    let in_shop = DEPLOYMENT.replace("{name: web}", "{name: web, namespace: shop}");
+    let untried =
+        "ConfigMap settings changes, but the Pods of Deployment web in Release fleet/web do not restart";
+    let unknown = "no Pod is known to try the change. Release fleet/web may read it, and is not rendered";
+    let other_key = DEPLOYMENT.replace(
+        "envFrom: [",
+        "env: [{name: B, valueFrom: {configMapKeyRef: {name: settings, key: b}}}], envFrom: [",
+    );
+    let other_key = other_key.replace("{configMapRef: {name: settings}}, ", "");
+    repository.chart("chart", "web", "");
+    repository.write("chart/templates/web.yaml", "{{ required \"a is required\" .Values.a }}");
+    name(&repository, "settings", json!({ "rollout": stages(), "targetNamespace": "shop" }));
+    for (folder, namespace, deployment, is_restarted, expected) in [
+        ("web", "shop", DEPLOYMENT, false, Some(untried)),
+        ("web", "shop", DEPLOYMENT, true, None),
+        ("web", "shop", &other_key, false, None),
+        ("web", "other", DEPLOYMENT, false, None),
+        ("web", "other", &in_shop, false, Some("Deployment shop/web in Release fleet/web do not restart")),
+        ("chart", "shop", DEPLOYMENT, false, Some(unknown)),
+        ("chart", "other", DEPLOYMENT, false, None),
+    ] {
+        let chart = json!({ "url": format!("file://../{folder}") });
+        name(
+            &repository,
+            "web",
+            json!({ "chart": chart, "targetNamespace": namespace, "rollout": stages() }),
+        );
+        repository.write("web/web.yaml", deployment);
+        repository.write("app/map.yaml", config_map("settings", "a: first, b: same"));
+        repository.commit("Begin");
+        repository.replace("app/map.yaml", "first", "second");
+        if is_restarted {
+            repository.replace("web/web.yaml", "web:1", "web:2");
+        }
+        plan(&repository, FLAGS).is(expected.is_some().into(), expected.as_slice());
+    }
 }

@@ -27,7 +27,7 @@ fn a_plan_names_the_entries_that_change_and_the_danger_of_a_new_owner() {
     let line = |text: &str| text.lines().find(|it| it.contains("password: ")).unwrap().to_owned();
     repository.replace("app/db.yaml", &line(&encrypted), &line(&key.encrypt(SECRET)));
     plan(&repository, "--render --fail-on danger,doubt")
-        .is(0, &["password: <hidden, new>", "user: <hidden>", "no Pod restarts"])
+        .is(0, &["password: <hidden, new>", "user: <hidden>"])
         .lacks("ENC[")
         .lacks("Kustomization");
     assert_eq!(plan(&repository, "--render -o json").groups(), ["a, b, canary: change Secret db"]);

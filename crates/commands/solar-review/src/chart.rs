@@ -9,23 +9,36 @@ use solar_render::folder::CHECKSUM_ANNOTATION;
 
 use crate::configuration::Remedy;
 use crate::objects::Key;
-use crate::{Address, edited, listed};
+use crate::{Address, Side, edited, listed};
 
 /// With a longer name and version, the length of Flux's digest decides whether they fit into a label.
 const MAX_SHORT_TITLE: usize = 50;
 
 /// The charts at their addresses.
-pub type Charts = BTreeMap<Address, Result<Chart, NoChart>>;
+pub type Charts = BTreeMap<Address, Result<Chart, Gap>>;
 
-/// Why an address gave no chart. Each variant has a sentence.
+/// Why a workload has no chart, or no objects. Each variant has a sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum NoChart {
-    /// It does not exist.
-    Missing(String),
-    /// Its registry cannot be read.
-    Unreadable(String),
-    /// Nothing says where it is.
+pub enum Gap {
+    /// A cluster could not install it either.
+    Faulty(String),
+    /// This run has failed.
+    Broken(String),
+    /// It depends on what only the cluster knows.
     Unknown(String),
+}
+
+impl Gap {
+    pub(crate) fn why(&self) -> String {
+        let (Self::Faulty(why) | Self::Broken(why) | Self::Unknown(why)) = self;
+        why.clone()
+    }
+}
+
+pub(crate) fn of<'a>(side: &Side, charts: &'a Charts) -> Result<&'a Chart, Gap> {
+    let fetched =
+        charts.get(&side.setup.chart).ok_or_else(|| Gap::Broken("its chart was not fetched".to_owned()))?;
+    fetched.as_ref().map_err(Gap::clone)
 }
 
 /// A packaged chart.

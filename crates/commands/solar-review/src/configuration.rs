@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 
-use crate::difference::title;
-use crate::objects::{Key, Object, Objects, Role, random_paths};
+use crate::generated;
+use crate::objects::{Key, Object, Objects, Role, items, random_paths};
 
 /// The domain of the annotations of Stakater's Reloader.
 const RELOADER: &str = "reloader.stakater.com";
@@ -25,6 +25,8 @@ pub(crate) enum Remedy {
     Strategy,
     /// The Pods name an encrypted Secret itself, and not its copy from `restartOnConfig`. Even a new Pod may read the old content.
     Copy,
+    /// The Pods belong to another Release.
+    Move,
 }
 
 impl Remedy {
@@ -45,6 +47,7 @@ impl Remedy {
             Self::Copy => {
                 "Set spec.restartOnConfig to true, and refer to the Secret in the folder, not in spec.helm.patches"
             }
+            Self::Move => "Move it into their Release, or restart them in this commit, with spec.dependsOn",
         }
     }
 }
@@ -59,37 +62,50 @@ struct Use<'a> {
 }
 
 impl Use<'_> {
-    /// Returns whether it names `key`, in a Pod of `owner`.
-    fn names(&self, key: &Key, owner: &Key) -> bool {
-        key.group.is_empty()
-            && key.kind == self.kind
-            && key.name == self.name
-            && key.namespace == owner.namespace
+    /// Returns whether it reads one of the `entries`, if it names `key`.
+    fn reads(&self, key: &Key, entries: &BTreeSet<String>) -> bool {
+        self.kind == key.kind
+            && (self.entries.is_empty() || self.entries.iter().any(|it| entries.contains(*it)))
     }
 }
 
-/// Returns the references in a part of a Pod's spec. The template for `restartOnConfig` follows the same fields.
-fn uses(value: &Value) -> Vec<Use<'_>> {
-    let Some(fields) = value.as_object() else {
-        return value.as_array().into_iter().flatten().flat_map(uses).collect();
-    };
-    let mut found = Vec::new();
-    for (field, value) in fields {
+fn containers(spec: &Value) -> impl Iterator<Item = &Value> {
+    items(&spec["containers"]).chain(items(&spec["initContainers"]))
+}
+
+/// Returns the entries that the containers in `spec` mount from `volume`, unless one of them mounts all.
+fn sub_paths<'a>(spec: &'a Value, volume: Option<&Value>) -> Option<Vec<&'a str>> {
+    let mounts = containers(spec).flat_map(|it| items(&it["volumeMounts"]));
+    let is_key = |path: &&str| !["", "."].contains(path) && !path.starts_with("..") && !path.contains('/');
+    mounts.filter(|it| it.get("name") == volume).map(|it| it["subPath"].as_str().filter(is_key)).collect()
+}
+
+/// Returns the references in a Pod `template`. The template for `restartOnConfig` follows the same fields.
+fn uses(template: &Value) -> Vec<Use<'_>> {
+    uses_in(&template["spec"], &template["spec"], None)
+}
+
+/// The same for a `part` of its `spec`, which may lie in a `volume`.
+fn uses_in<'a>(spec: &'a Value, part: &'a Value, volume: Option<&Value>) -> Vec<Use<'a>> {
+    let volume = volume.or(part.get("name"));
+    let mut found: Vec<_> = items(part).flat_map(|it| uses_in(spec, it, volume)).collect();
+    for (field, value) in part.as_object().into_iter().flatten() {
         let kind = match field.as_str() {
             "configMap" | "configMapRef" | "configMapKeyRef" => "ConfigMap",
             "secret" | "secretRef" | "secretKeyRef" => "Secret",
             _ => {
-                found.extend(uses(value));
+                found.extend(uses_in(spec, value, volume));
                 continue;
             }
         };
-        let items = value["items"].as_array().into_iter().flatten().chain([value]);
-        found.push(Use {
-            kind,
-            name: value["secretName"].as_str().or(value["name"].as_str()).unwrap_or_default(),
-            entries: items.filter_map(|it| it["key"].as_str()).collect(),
-            is_volume: !field.ends_with("Ref"),
-        });
+        let is_volume = !field.ends_with("Ref");
+        let mut entries: Vec<_> =
+            items(&value["items"]).chain([value]).filter_map(|it| it["key"].as_str()).collect();
+        if entries.is_empty() && is_volume {
+            entries = sub_paths(spec, volume).unwrap_or_default();
+        }
+        let name = value["secretName"].as_str().or(value["name"].as_str()).unwrap_or_default();
+        found.push(Use { kind, name, entries, is_volume });
     }
     found
 }
@@ -102,15 +118,9 @@ pub(crate) fn pod_template<'a>(key: &Key, Object { role, value }: &'a Object) ->
     (has_pods && !keeps_pods && *role != Role::Hook).then(|| &spec["template"])
 }
 
-/// Returns whether a Pod template among `objects` uses the Secret with this `namespace` and `name`.
-pub(crate) fn uses_secret(objects: &Objects, namespace: &str, name: &str) -> bool {
-    let owners = objects.iter().filter(|(key, _)| key.namespace == namespace);
-    owners.filter_map(|(key, object)| pod_template(key, object)).any(|it| names_secret(it, name))
-}
-
 /// Returns whether a Pod `template` uses the Secret `name`.
 pub(crate) fn names_secret(template: &Value, name: &str) -> bool {
-    uses(&template["spec"]).iter().any(|it| it.kind == "Secret" && it.name == name)
+    uses(template).iter().any(|it| it.kind == "Secret" && it.name == name)
 }
 
 fn entries(config: &Value) -> BTreeMap<&str, &Value> {
@@ -118,13 +128,42 @@ fn entries(config: &Value) -> BTreeMap<&str, &Value> {
     fields.flatten().map(|(key, value)| (key.as_str(), value)).collect()
 }
 
-/// Returns whether an entry differs that `used` reads.
-fn differs(used: &Use<'_>, old: &Value, new: &Value) -> bool {
-    let (old, new) = (entries(old), entries(new));
-    if used.entries.is_empty() {
-        old != new
-    } else {
-        used.entries.iter().any(|it| old.get(it) != new.get(it))
+/// A ConfigMap or a Secret whose entries change.
+#[derive(Clone, Debug)]
+pub(crate) struct Changed {
+    pub key: Key,
+    /// Where it lies on the cluster.
+    pub namespace: String,
+    /// The keys of the entries that differ.
+    entries: BTreeSet<String>,
+    after: Value,
+    /// Whether Pods of its own workload read the change.
+    pub is_read: bool,
+}
+
+impl Changed {
+    /// Returns what changes from `old` to `new`, for a workload in `namespace`.
+    pub fn all(old: &Objects, new: &Objects, namespace: &str) -> Vec<Self> {
+        let used: Vec<_> = new.iter().filter_map(|(key, it)| pod_template(key, it)).flat_map(uses).collect();
+        let of = |(key, Object { value, .. }): (&Key, &Object)| {
+            let (before, after) = (entries(&old.get(key)?.value), entries(value));
+            let differing = before.keys().chain(after.keys()).filter(|it| before.get(*it) != after.get(*it));
+            let entries: BTreeSet<_> = differing.map(|it| (*it).to_owned()).collect();
+            // The name of a copy from `restartOnConfig` has one or two hashes.
+            let is_read = used.iter().filter(|it| it.reads(key, &entries)).any(|it| {
+                std::iter::successors(Some(it.name), |name| generated::stem(name))
+                    .any(|name| name == key.name)
+            });
+            let namespace = key.namespace_or(namespace).to_owned();
+            (!entries.is_empty()).then(|| Self {
+                key: key.clone(),
+                namespace,
+                entries,
+                after: value.clone(),
+                is_read,
+            })
+        };
+        new.iter().filter(|(key, _)| key.is_configuration()).filter_map(of).collect()
     }
 }
 
@@ -142,46 +181,52 @@ fn is_reloaded(owner: &Value, used: &Use<'_>, config: &Value) -> bool {
             || is_on(format!("{RELOADER}/search")) && of_config("match");
         by_reloader && !of_config("ignore") || all[WAVE] == "true"
     });
-    let containers =
-        ["containers", "initContainers"].into_iter().filter_map(|it| template["spec"][it].as_array());
-    let mut names = containers.flatten().filter_map(|it| it["name"].as_str());
+    let mut names = containers(&template["spec"]).filter_map(|it| it["name"].as_str());
     is_annotated || used.is_volume && names.any(|it| it.contains("reload"))
 }
 
-/// Returns a sentence for each ConfigMap and Secret that changes from `old` to `new`, while Pods may keep its old content.
-pub(crate) fn untried(old: &Objects, new: &Objects, remedy: Remedy) -> BTreeSet<String> {
-    let changed = new.iter().filter_map(|(key, after)| Some((key, &old.get(key)?.value, &after.value)));
-    let changed: Vec<_> = changed.filter(|(_, before, after)| before != after).collect();
+/// Returns a sentence for each of the `changed` objects whose old content the Pods of a workload in `namespace` may keep.
+///
+/// That workload has the objects `new`, and `old` before an upgrade. `of_release` follows their names.
+pub(crate) fn untried(
+    changed: &[Changed],
+    (old, new): (Option<&Objects>, &Objects),
+    namespace: &str,
+    (of_release, remedy): (&str, Remedy),
+) -> BTreeSet<String> {
     let mut owners: BTreeMap<(&Key, Remedy), BTreeSet<String>> = BTreeMap::new();
-    for (owner, object) in new {
+    for (owner, object) in new.iter().filter(|(_, it)| it.value["spec"]["replicas"] != 0) {
         let Some(template) = pod_template(owner, object) else { continue };
         // A random field gets another value with each upgrade.
-        let stays = old.get(owner).and_then(|it| pod_template(owner, it)) == Some(template)
-            && random_paths(template, "").is_empty();
-        let is_manual = object.value["spec"]["updateStrategy"]["type"] == "OnDelete";
-        if object.value["spec"]["replicas"] == 0 {
-            continue;
-        }
-        for used in uses(&template["spec"]) {
-            for (key, before, after) in changed.iter().filter(|(key, ..)| used.names(key, owner)) {
-                let remedy = match (is_manual && old.contains_key(owner), after["sops"].is_object(), stays) {
+        let stays = old.is_none_or(|old| {
+            old.get(owner).and_then(|it| pod_template(owner, it)) == Some(template)
+                && random_paths(template, "").is_empty()
+        });
+        let is_manual = object.value["spec"]["updateStrategy"]["type"] == "OnDelete"
+            && old.is_none_or(|old| old.contains_key(owner));
+        for used in uses(template) {
+            let place = (used.name, owner.namespace_or(namespace));
+            for Changed { key, entries, after, .. } in
+                changed.iter().filter(|it| (&*it.key.name, &*it.namespace) == place)
+            {
+                let remedy = match (is_manual, after["sops"].is_object() && remedy != Remedy::Move, stays) {
                     (true, ..) => Remedy::Strategy,
                     (_, true, _) => Remedy::Copy,
                     (.., true) => remedy,
                     _ => continue,
                 };
-                if differs(&used, before, after) && !is_reloaded(&object.value, &used, after) {
-                    let owner = title(&owner.kind, &owner.namespace, &owner.name);
-                    owners.entry((key, remedy)).or_default().insert(owner);
+                if used.reads(key, entries) && !is_reloaded(&object.value, &used, after) {
+                    owners.entry((key, remedy)).or_default().insert(owner.title());
                 }
             }
         }
     }
     let sentence = |((key, remedy), owners): ((&Key, Remedy), BTreeSet<String>)| {
         format!(
-            "{} changes, but the Pods of {} {}, so a mistake in it would pass all stages. {}",
-            title(&key.kind, &key.namespace, &key.name),
+            "{} changes, but the Pods of {}{} {}, so a mistake in it would pass all stages. {}",
+            key.title(),
             Vec::from_iter(owners).join(" and "),
+            of_release,
             remedy.problem(),
             remedy.advice()
         )
@@ -209,12 +254,12 @@ mod tests {
         json!({ "spec": { "template": { "spec": spec } } })
     }
 
+    fn untried(old: &Objects, new: &Objects) -> BTreeSet<String> {
+        super::untried(&Changed::all(old, new, "own"), (Some(old), new), "own", ("", Remedy::Field))
+    }
+
     fn kinds(old: &Objects, new: &Objects) -> String {
-        untried(old, new, Remedy::Field)
-            .iter()
-            .filter_map(|it| it.split(' ').next())
-            .collect::<Vec<_>>()
-            .join(" ")
+        untried(old, new).iter().filter_map(|it| it.split(' ').next()).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
@@ -222,8 +267,16 @@ mod tests {
         let env = |source: Value| json!({ "containers": [{ "env": [{ "valueFrom": source }] }] });
         let volume = |volume: Value| json!({ "volumes": [volume] });
         let named = json!({ "name": "c" });
+        let mounted = |paths: &[&str]| {
+            let mounts: Vec<_> = paths.iter().map(|it| json!({ "name": "v", "subPath": it })).collect();
+            json!({ "containers": [{ "volumeMounts": mounts }], "volumes": [{ "name": "v", "configMap": named }] })
+        };
         for (spec, expected) in [
             (json!({}), ""),
+            (mounted(&["b"]), ""),
+            (mounted(&["b", "a"]), "ConfigMap"),
+            (mounted(&["b", ""]), "ConfigMap"),
+            (mounted(&["..data"]), "ConfigMap"),
             (json!({ "imagePullSecrets": [named] }), ""),
             (json!({ "containers": [{ "envFrom": [{ "configMapRef": named }] }] }), "ConfigMap"),
             (json!({ "initContainers": [{ "envFrom": [{ "secretRef": named }] }] }), "Secret"),
@@ -247,6 +300,24 @@ mod tests {
         ] {
             let [old, new] = ["1", "2"].map(|text| workload(text, &pod(&spec)));
             assert_eq!((kinds(&old, &new).as_str(), kinds(&old, &old).as_str()), (expected, ""), "{spec}");
+        }
+    }
+
+    #[test]
+    fn a_change_is_read_through_a_copy_that_has_the_entry() {
+        for (name, key, expected) in [
+            ("c", "a", true),
+            ("c-0123456789ab", "a", true),
+            ("c-01234567-0123456789ab", "a", true),
+            ("c-01234567-0123456789ab", "b", false),
+            ("c-other", "a", false),
+        ] {
+            let spec = pod(
+                &json!({ "containers": [{ "env": [{ "secretKeyRef": { "name": name, "key": key } }] }] }),
+            );
+            let [old, new] = ["1", "2"].map(|text| workload(text, &spec));
+            let changed = Changed::all(&old, &new, "own");
+            assert_eq!([changed[0].is_read, changed[1].is_read], [false, expected], "{name} {key}");
         }
     }
 
@@ -281,7 +352,7 @@ mod tests {
         json_patch::merge(&mut restarted, &in_template(annotated("checksum", "2")));
         assert_eq!(kinds(&workload("1", &both), &workload("2", &restarted)), "");
         restarted["spec"]["updateStrategy"]["type"] = "OnDelete".into();
-        let found = untried(&workload("1", &both), &workload("2", &restarted), Remedy::Field);
+        let found = untried(&workload("1", &both), &workload("2", &restarted));
         assert_eq!(found.iter().filter(|it| it.ends_with("to RollingUpdate")).count(), 2, "{found:?}");
     }
 }

@@ -50,7 +50,7 @@ fn concerns((new, own): (&ObjectChange, &Setup), other: &Setup, objects: &[Key])
         || new.group.contains('.') && !BUILT_IN.contains(&&*new.group);
     let namespace = if new.namespace.is_empty() { &own.namespace } else { &new.namespace };
     let is_near = |it: &Key| {
-        let its_namespace = if it.namespace.is_empty() { &other.namespace } else { &it.namespace };
+        let its_namespace = it.namespace_or(&other.namespace);
         let is_rival = (&it.group, &it.kind) == (&new.group, &new.kind)
             && (may_be_global || may_be(its_namespace, namespace))
             && may_be(&it.name, &new.name);
@@ -60,7 +60,7 @@ fn concerns((new, own): (&ObjectChange, &Setup), other: &Setup, objects: &[Key])
 }
 
 /// Returns whether a name that may have variables can turn out to be `wanted`.
-fn may_be(name: &str, wanted: &str) -> bool {
+pub(crate) fn may_be(name: &str, wanted: &str) -> bool {
     name == wanted || name.contains("${") || wanted.contains(RANDOM)
 }
 

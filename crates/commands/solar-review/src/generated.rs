@@ -17,9 +17,8 @@ pub(crate) fn predecessors<'a>(old: &'a Objects, new: &'a Objects) -> BTreeMap<&
     let mut by_stem: BTreeMap<_, [Vec<&Key>; 2]> = BTreeMap::new();
     for (side, own, other) in [(0, old, new), (1, new, old)] {
         for (key, object) in own.iter().filter(|(key, _)| !other.contains_key(key)) {
-            let has_files = key.is_secret() || key.group.is_empty() && key.kind == "ConfigMap";
-            if let Some(stem) =
-                stem(&key.name).filter(|_| has_files && claims::has_owner(object.role, &key.name))
+            if let Some(stem) = stem(&key.name)
+                .filter(|_| key.is_configuration() && claims::has_owner(object.role, &key.name))
             {
                 by_stem.entry((&key.kind, &key.namespace, stem)).or_default()[side].push(key);
             }

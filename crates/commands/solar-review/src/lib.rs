@@ -22,6 +22,7 @@ mod objects;
 pub mod patches;
 mod private;
 mod program;
+mod readers;
 mod render;
 mod review;
 mod secrets;
@@ -30,7 +31,7 @@ mod summary;
 pub mod text;
 mod upgrade;
 
-pub use self::chart::{Chart, Charts, NoChart};
+pub use self::chart::{Chart, Charts, Gap};
 pub use self::difference::{Effect, Hunk, ObjectChange};
 pub use self::faults::Faults;
 pub use self::job::{Address, Job, Resident, Setup, Side, Stage, Stay};

@@ -56,6 +56,24 @@ impl Key {
     pub fn is_secret(&self) -> bool {
         self.kind == "Secret" && self.group.is_empty()
     }
+
+    pub fn is_configuration(&self) -> bool {
+        self.is_secret() || self.kind == "ConfigMap" && self.group.is_empty()
+    }
+
+    pub fn title(&self) -> String {
+        crate::difference::title(&self.kind, &self.namespace, &self.name)
+    }
+
+    /// Returns its namespace in a workload whose own is `default`.
+    pub fn namespace_or<'a>(&'a self, default: &'a str) -> &'a str {
+        if self.namespace.is_empty() { default } else { &self.namespace }
+    }
+}
+
+/// Returns the items of a list, and none for any other value.
+pub(crate) fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 /// Splits the `apiVersion` of an object. The core group is empty.
@@ -202,7 +220,8 @@ pub(crate) fn collect(definitions: Vec<Value>, templated: Vec<Value>, namespace:
     let templated = templated.into_iter().map(|it| (role(&it), it));
     let mut objects = Objects::new();
     for (role, mut value) in templated.chain(definitions.into_iter().map(|it| (Role::Definition, it))) {
-        drop_nulls(&mut value);
+        // An API server keeps the empty keys of a ConfigMap or a Secret.
+        solar_input::drop_nulls_except(&mut value, &["data", "stringData"]);
         value.sort_all_objects();
         if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
             metadata.retain(|key, it| key != "namespace" || *it != namespace);
@@ -214,19 +233,6 @@ pub(crate) fn collect(definitions: Vec<Value>, templated: Vec<Value>, namespace:
         objects.insert(key, Object { role, value });
     }
     objects
-}
-
-/// An API server drops the fields without a value, except the keys of a ConfigMap or a Secret.
-fn drop_nulls(value: &mut Value) {
-    match value {
-        Value::Object(fields) => {
-            fields.retain(|_, it| !it.is_null());
-            let typed = fields.iter_mut().filter(|(key, _)| !["data", "stringData"].contains(&key.as_str()));
-            typed.for_each(|(_, it)| drop_nulls(it));
-        }
-        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
-        _ => {}
-    }
 }
 
 #[cfg(test)]

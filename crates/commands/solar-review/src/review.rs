@@ -10,17 +10,18 @@ use tokio::sync::Semaphore;
 
 use crate::cases::{Case, Cases, Input};
 use crate::claims::Claims;
-use crate::configuration::{self, Remedy};
+use crate::configuration::{self, Changed, Remedy};
 use crate::faults::{self, Circumstances};
 use crate::gains::Gains;
 use crate::helm::Helm;
 use crate::objects::{Key, Objects, Role, random_paths};
 use crate::program::Failure;
+use crate::readers::{self, Candidate};
 use crate::render::{Extras, Occasion, Rendering};
 use crate::shared::{self, Rendered};
-use crate::summary::{Comparison, JobResult, Joined, Part};
+use crate::summary::{Comparison, JobResult, Joined, LEFT_OUT, Part};
 use crate::{
-    Address, Chart, Charts, Job, NoChart, Review, Side, difference, job, neighbours, render, secrets, upgrade,
+    Address, Charts, Gap, Job, Review, Side, chart, difference, job, neighbours, render, secrets, upgrade,
 };
 
 /// How to render.
@@ -37,17 +38,6 @@ pub struct Options<'a> {
 
 /// How many cases are under way for each call of Helm. A chart that reads the clock waits between its calls.
 const CASES_PER_SLOT: usize = 8;
-
-/// Why one side of a job has no objects.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum Gap {
-    /// A cluster could not install it either.
-    Faulty(String),
-    /// This run has failed.
-    Broken(String),
-    /// It depends on what only the cluster knows.
-    Unknown(String),
-}
 
 /// What has come of one input.
 type Outcome = Result<Rendering, Gap>;
@@ -107,59 +97,40 @@ struct Reviewer<'a> {
 }
 
 impl Reviewer<'_> {
-    fn chart(&self, side: &Side) -> Result<&Chart, Gap> {
-        match self.charts.get(&side.setup.chart) {
-            Some(Ok(chart)) => Ok(chart),
-            Some(Err(NoChart::Missing(why))) => Err(Gap::Faulty(why.clone())),
-            Some(Err(NoChart::Unreadable(why))) => Err(Gap::Broken(why.clone())),
-            Some(Err(NoChart::Unknown(why))) => Err(Gap::Unknown(why.clone())),
-            None => Err(Gap::Broken("its chart was not fetched".to_owned())),
-        }
-    }
-
     /// Renders `side`, and notes its claims. Only fails if a program is missing.
     async fn render(&self, side: &Side, occasion: Occasion) -> Result<Outcome, String> {
         let rendered = self.objects(side, occasion).await?;
-        let claims = match &rendered {
-            Ok(it) => Ok(Claims::of(&it.objects, &side.setup.namespace)),
-            Err(Gap::Faulty(why) | Gap::Broken(why) | Gap::Unknown(why)) => Err(why.clone()),
-        };
-        self.claims.borrow_mut().insert(shared::content(side), claims);
+        let claims = rendered.as_ref().map(|it| Claims::of(&it.objects, &side.setup.namespace));
+        self.claims.borrow_mut().insert(shared::content(side), claims.map_err(Gap::why));
         self.done.set(self.done.get() + 1);
         (self.options.progress)(self.done.get(), self.all);
         Ok(rendered)
     }
 
     async fn objects(&self, side: &Side, occasion: Occasion) -> Result<Outcome, String> {
-        let chart = match self.chart(side) {
+        let chart = match chart::of(side, self.charts) {
             Ok(chart) => chart,
             Err(gap) => return Ok(Err(gap)),
         };
-        Ok(
-            match render::objects(
-                (&self.options.helm, &self.slots),
-                self.options.api_versions,
-                chart,
-                (side, occasion, &Extras::default()),
-                self.gains,
+        let (Options { helm, api_versions, .. }, extras) = (self.options, &Extras::default());
+        let rendered =
+            render::objects((helm, &self.slots), api_versions, chart, (side, occasion, extras), self.gains);
+        let lacks_values = |why: &str| {
+            may_lack_values(
+                why,
+                &side.setup.settings.values_from,
+                chart.lacks_variant(&side.wanted_variant()),
             )
-            .await
-            {
-                Ok(objects) => Ok(objects),
-                Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
-                Err(Failure::Broken(why)) => Err(Gap::Broken(why)),
-                Err(Failure::Refused(why))
-                    if may_lack_values(
-                        &why,
-                        &side.setup.settings.values_from,
-                        chart.lacks_variant(&side.wanted_variant()),
-                    ) =>
-                {
-                    Err(Gap::Unknown(format!("without the values of valuesFrom, {why}")))
-                }
-                Err(Failure::Refused(why) | Failure::Unpatched(why)) => Err(Gap::Faulty(why)),
-            },
-        )
+        };
+        Ok(match rendered.await {
+            Ok(objects) => Ok(objects),
+            Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
+            Err(Failure::Broken(why)) => Err(Gap::Broken(why)),
+            Err(Failure::Refused(why)) if lacks_values(&why) => {
+                Err(Gap::Unknown(format!("without the values of valuesFrom, {why}")))
+            }
+            Err(Failure::Refused(why) | Failure::Unpatched(why)) => Err(Gap::Faulty(why)),
+        })
     }
 
     async fn outcome<'i>(
@@ -178,13 +149,33 @@ impl Reviewer<'_> {
         Ok(Part { finding: self.compare(jobs[0], old, new), jobs })
     }
 
+    /// Returns what the Pods of a `candidate` do not try, by the position of the part. It is only rendered if it `is_sampled`.
+    async fn untried(
+        &self,
+        candidate: &Candidate<'_>,
+        parts: &[Part<'_>],
+        is_sampled: bool,
+    ) -> Result<Vec<(usize, BTreeSet<String>)>, String> {
+        let objects = async |side: Option<&Side>| {
+            let Some(side) = side.filter(|_| is_sampled) else { return Ok(Err(LEFT_OUT.to_owned())) };
+            let outcome = self.objects(side, Occasion::default()).await;
+            outcome.map(|it| it.map(|it| it.objects).map_err(|gap| gap.why()))
+        };
+        let old = objects(candidate.earlier).await?.unwrap_or_default();
+        let new = objects(Some(&candidate.resident.side)).await?;
+        let untried =
+            |at: usize| readers::untried(parts[at].finding.changed(), candidate.resident, (&old, &new));
+        Ok(candidate.parts.iter().map(|at| (*at, untried(*at))).collect())
+    }
+
     fn compare(&self, job: &Job, old: Option<&Outcome>, new: Option<&Outcome>) -> JobResult {
         let (old, new) = match (old.map(Result::as_ref).transpose(), new.map(Result::as_ref).transpose()) {
             (Ok(old), Ok(new)) => (old, new),
             (_, Err(gap)) => return finding(gap, true),
             (Err(gap), _) => return finding(gap, false),
         };
-        let [chart_before, chart_after] = [&job.old, &job.new].map(|side| self.chart(side.as_ref()?).ok());
+        let [chart_before, chart_after] =
+            [&job.old, &job.new].map(|side| chart::of(side.as_ref()?, self.charts).ok());
         let [earlier, settings] = [&job.old, &job.new].map(|side| side.as_ref().map(|it| &it.setup.settings));
         let faults = new.zip(settings).map(|(new, settings)| {
             let known = old.or(job.runs_elsewhere.then_some(new)).map_or(&[][..], |it| &it.faults);
@@ -193,8 +184,7 @@ impl Reviewer<'_> {
         });
         let [old, new] = [old, new].map(|side| side.map(|it| &it.objects));
         let random = new.into_iter().flatten().flat_map(|(key, object)| {
-            let title = difference::title(&key.kind, &key.namespace, &key.name);
-            random_paths(&object.value, "").into_iter().map(move |path| format!("{title}: {path}"))
+            random_paths(&object.value, "").into_iter().map(move |path| format!("{}: {path}", key.title()))
         });
         let values_from =
             settings.filter(|it| !it.values_from.is_empty()).map(|_| "the values of `valuesFrom`");
@@ -215,9 +205,7 @@ impl Reviewer<'_> {
             }
         }
         let mut faults = faults.unwrap_or_default();
-        if let Some((new, settings)) = new.zip(settings) {
-            faults.warnings.extend(secrets::untried(&objects, new, &settings.helm));
-        }
+        faults.warnings.extend(new.zip(settings).and_then(|(new, it)| secrets::unjudged(new, &it.helm)));
         if chart_after
             .zip(settings)
             .is_some_and(|(chart, it)| chart.has_remote_schema && !it.helm.disable_schema_validation)
@@ -228,19 +216,22 @@ impl Reviewer<'_> {
             Some((earlier, settings)) if earlier.helm.patches != settings.helm.patches => Remedy::Patch,
             _ => chart_after.map_or(Remedy::Checksum, |it| it.remedy),
         };
-        let untried = old.zip(new).map(|(old, new)| configuration::untried(old, new, remedy));
+        let namespace = job.new.as_ref().map_or("", |it| &it.setup.namespace);
+        let changed = old.zip(new).map(|(old, new)| Changed::all(old, new, namespace)).unwrap_or_default();
+        let untried = new.map(|new| configuration::untried(&changed, (old, new), namespace, ("", remedy)));
         let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);
         let left_behind = settings.filter(|it| gains_kept && !it.helm.take_ownership).map(|_| LEFT_BEHIND);
         let of_chart = chart_after.iter().flat_map(|it| it.unseen.iter().copied());
-        JobResult::Compared(Comparison {
+        JobResult::Compared(Box::new(Comparison {
             charts: [chart_before, chart_after].map(|it| Some(it?.title.clone())),
             objects,
             faults,
+            changed,
             untried: untried.unwrap_or_default(),
             random: random.collect(),
             has_secret: [old, new].into_iter().flatten().flat_map(Objects::keys).any(Key::is_secret),
             unseen: of_chart.chain(values_from).chain(left_behind).collect(),
-        })
+        }))
     }
 }
 
@@ -279,18 +270,31 @@ pub async fn review(
 
     let Reviewer { slots, done, claims, .. } = reviewer;
     let mut lacking = neighbours::addresses(&parts);
+    lacking.extend(parts.iter().flat_map(readers::addresses));
     lacking.retain(|it| !charts.contains_key(it));
     charts.extend(fetch(lacking).await);
     let gains = Gains::of(&parts);
     let neighbours = neighbours::of(&parts, &gains, &charts);
     let unknown = neighbours::unrendered(&neighbours, &claims.borrow(), options.sample);
     let all = all + unknown.len();
-    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims, gains: Some(&gains) };
+    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims, gains: None };
+    let (candidates, mut counts) = (readers::of(&parts, &charts), BTreeMap::<_, usize>::new());
+    let untried = stream::iter(&candidates).map(|it| {
+        let count = counts.entry(&it.resident.release).and_modify(|count| *count += 1).or_insert(1);
+        reviewer.untried(it, &parts, options.sample.is_none_or(|limit| *count <= limit.get()))
+    });
+    let untried: Vec<_> = untried.buffered(window).try_concat().await?;
+    let reviewer = Reviewer { gains: Some(&gains), ..reviewer };
     let renderings = stream::iter(unknown).map(|side| reviewer.render(side, Occasion::default()));
     renderings.buffer_unordered(window).try_for_each(|_| future::ok(())).await?;
     let mut rendered = reviewer.claims.into_inner();
     Claims::share_kinds(rendered.values_mut().flatten().collect());
     let shared = shared::compare(&mut parts, &neighbours, &rendered);
+    for (position, sentences) in untried {
+        if let JobResult::Compared(comparison) = &mut parts[position].finding {
+            comparison.untried.extend(sentences);
+        }
+    }
     Ok(Review::of(parts, shared))
 }
 

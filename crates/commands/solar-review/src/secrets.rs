@@ -1,13 +1,11 @@
 //! Shows an encrypted Secret in place of its Kustomization, and finds the changes of Secrets that a rollout would not judge.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 use solar_api::{HealthCheck, HelmSettings};
 use solar_render::folder::encrypted_secret;
 
 use crate::objects::{self, Object, Objects};
-use crate::{Effect, ObjectChange, configuration, upgrade};
+use crate::{ObjectChange, upgrade};
 
 /// The fields in the metadata of SOPS that change with each edit, or say nothing about the keys.
 const NOISE: [&str; 5] = ["created_at", "enc", "lastmodified", "mac", "version"];
@@ -60,29 +58,16 @@ pub(crate) fn mark_new_owners(changes: &mut [ObjectChange], old: &Objects, new: 
     }
 }
 
-/// Returns a warning for each way in which a mistake in the `changes` would pass all stages. `new` are the objects afterwards.
-pub(crate) fn untried(changes: &[ObjectChange], new: &Objects, helm: &HelmSettings) -> BTreeSet<String> {
-    let mut warnings = BTreeSet::new();
-    let is_secret = |it: &ObjectChange| it.group.is_empty() && it.kind == "Secret";
-    // The Pods of this workload have a warning of their own. Those of other workloads are not known.
-    let is_for_others = |it: &ObjectChange| {
-        it.action == Effect::Change && !configuration::uses_secret(new, &it.namespace, &it.name)
-    };
-    if changes.iter().all(is_secret) && changes.iter().any(is_for_others) {
-        warnings.insert(
-            "only Secrets change, so no Pod restarts and tries them, and a wrong password passes all stages. Change an annotation \
-             of the Pods with them"
-                .to_owned(),
-        );
-    }
-    let has_external = new.keys().any(|it| [&*it.group, &*it.kind] == HealthCheck::EXTERNAL_SECRET);
-    if has_external && !helm.health_check_exprs.iter().any(|it| it.judges(HealthCheck::EXTERNAL_SECRET)) {
-        warnings.insert(format!(
+/// Returns a warning if `objects` have an ExternalSecret whose health nothing judges.
+pub(crate) fn unjudged(objects: &Objects, helm: &HelmSettings) -> Option<String> {
+    let has_external = objects.keys().any(|it| [&*it.group, &*it.kind] == HealthCheck::EXTERNAL_SECRET);
+    let is_judged = helm.health_check_exprs.iter().any(|it| it.judges(HealthCheck::EXTERNAL_SECRET));
+    (has_external && !is_judged).then(|| {
+        format!(
             "a broken ExternalSecret would pass all stages: add {} to spec.helm.healthCheckExprs",
             HealthCheck::FOR_EXTERNAL_SECRETS
-        ));
-    }
-    warnings
+        )
+    })
 }
 
 #[cfg(test)]
@@ -109,12 +94,9 @@ mod tests {
     }
 
     #[test]
-    fn a_change_of_secrets_is_dangerous_or_untried() {
+    fn a_change_of_secrets_is_dangerous_or_unjudged() {
         let rule = json!({ "healthCheckExprs": [{ "apiVersion": "external-secrets.io/v1", "kind": "ExternalSecret" }] });
         for (before, after, helm, expected) in [
-            ("Sops:a:1 Pod:b:1", "Sops:a:2 Pod:b:1", &json!({}), "only Secrets"),
-            ("Secret:a:1", "Secret:a:2", &json!({}), "only Secrets"),
-            ("Sops:a:1", "Sops:a:2 Sops:b:1", &json!({}), "only Secrets"),
             ("Sops:a:1 Pod:b:1", "Sops:a:2 Pod:b:2", &json!({}), ""),
             ("Sops:a:1", "Sops:a:1", &json!({}), ""),
             ("Secret:a:1 Pod:b:1", "Sops:a:1 Pod:b:2", &json!({}), "it becomes"),
@@ -126,7 +108,7 @@ mod tests {
             let (old, new) = (workload(before), workload(after));
             let mut changes = difference::between(Some(&old), Some(&new), true);
             mark_new_owners(&mut changes, &old, &new);
-            let warnings = untried(&changes, &new, &serde_json::from_value(helm.clone()).unwrap());
+            let warnings = unjudged(&new, &serde_json::from_value(helm.clone()).unwrap());
             let all: Vec<_> = changes.into_iter().filter_map(|it| it.danger).chain(warnings).collect();
             let starts: Vec<_> = all.iter().flat_map(|it| it.split(' ').take(2)).collect();
             assert_eq!(starts.join(" "), expected, "{before} to {after}");

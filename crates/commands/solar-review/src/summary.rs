@@ -7,6 +7,7 @@ use serde::Serialize;
 use solar_core::reporting::wording::counted;
 use solar_explain::escape;
 
+use crate::configuration::Changed;
 use crate::shared::Shared;
 use crate::{Effect, Faults, Job, ObjectChange, Stage};
 
@@ -20,6 +21,7 @@ pub(crate) struct Comparison {
     pub charts: [Option<String>; 2],
     pub objects: Vec<ObjectChange>,
     pub faults: Faults,
+    pub changed: Vec<Changed>,
     /// A sentence for each changed ConfigMap and Secret whose Pods do not restart.
     pub untried: BTreeSet<String>,
     pub random: BTreeSet<String>,
@@ -30,7 +32,7 @@ pub(crate) struct Comparison {
 /// What is known about a job.
 #[derive(Clone, Debug)]
 pub(crate) enum JobResult {
-    Compared(Comparison),
+    Compared(Box<Comparison>),
     /// It would fail on a cluster, or this run has failed.
     Error(String),
     /// Its objects are not known.
@@ -42,6 +44,10 @@ pub(crate) enum JobResult {
 impl JobResult {
     pub fn creates_objects(&self) -> bool {
         matches!(self, Self::Compared(it) if it.objects.iter().any(ObjectChange::is_new_claim))
+    }
+
+    pub fn changed(&self) -> &[Changed] {
+        if let Self::Compared(it) = self { &it.changed } else { &[] }
     }
 
     /// Returns what must be equal for two jobs to be shown together.
@@ -178,24 +184,16 @@ impl Group {
             JobResult::Error(why) => Self { error: Some(why), ..group },
             JobResult::Unknown(why) => Self { doubt: Some(why), ..group },
             JobResult::LeftOut => Self { doubt: Some(LEFT_OUT.to_owned()), rendered: 0, ..group },
-            JobResult::Compared(Comparison {
-                charts: [chart_before, chart_after],
-                objects,
-                faults,
-                untried,
-                random,
-                unseen,
-                has_secret,
-            }) => Self {
-                chart_before,
-                chart_after,
-                objects: Some(objects),
-                faults,
-                random,
-                unseen,
+            JobResult::Compared(it) => Self {
+                chart_before: it.charts[0].clone(),
+                chart_after: it.charts[1].clone(),
+                objects: Some(it.objects),
+                faults: it.faults,
+                random: it.random,
+                unseen: it.unseen,
                 // Without stages, no Target would try the change before the others anyway.
-                untried: if group.stages.is_empty() { BTreeSet::new() } else { untried },
-                has_secret,
+                untried: if group.stages.is_empty() { BTreeSet::new() } else { it.untried },
+                has_secret: it.has_secret,
                 ..group
             },
         }

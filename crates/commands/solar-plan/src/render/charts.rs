@@ -12,7 +12,7 @@ use solar_build::{Object, Package};
 use solar_core::access::host::{self, shown};
 use solar_core::discovery::Range;
 use solar_registries::{Registries, TRANSFERS, lacks_tls};
-use solar_review::{Address, Chart, Charts, NoChart};
+use solar_review::{Address, Chart, Charts, Gap};
 use url::Url;
 
 /// The charts that this run has built, by their versions, which name their contents.
@@ -86,7 +86,7 @@ fn best<'a, T>(
     range: &str,
     listed: &'a [T],
     version: impl Fn(&T) -> &String,
-) -> Result<&'a T, NoChart> {
+) -> Result<&'a T, Gap> {
     let highest = |range: &str| {
         let versions = listed.iter().map(|it| version(it).as_str());
         let best = *Range::parse(range).ok()?.candidates(versions).first()?;
@@ -97,7 +97,7 @@ fn best<'a, T>(
             Some(it) => format!("The highest is {}", version(it)),
             None => "Check its address".to_owned(),
         };
-        NoChart::Missing(format!("{chart} has no version {range}. {hint}"))
+        Gap::Faulty(format!("{chart} has no version {range}. {hint}"))
     })
 }
 
@@ -106,10 +106,10 @@ impl Fetcher<'_> {
     async fn chart(
         &self,
         address: &Address,
-        listing: &mut Option<Result<Listing, NoChart>>,
-    ) -> Result<Chart, NoChart> {
+        listing: &mut Option<Result<Listing, Gap>>,
+    ) -> Result<Chart, Gap> {
         let package = match address {
-            Address::Unknown(why) => return Err(NoChart::Unknown(why.clone())),
+            Address::Unknown(why) => return Err(Gap::Unknown(why.clone())),
             Address::Artifact { version, .. } | Address::Range { range: version, .. }
                 if let Some(package) = self.access.built.0.get(version) =>
             {
@@ -123,7 +123,7 @@ impl Fetcher<'_> {
                     Some(listed) => listed,
                     None => listing.insert(self.list(url, name.as_deref()).await),
                 };
-                match listed.as_ref().map_err(NoChart::clone)? {
+                match listed.as_ref().map_err(Gap::clone)? {
                     Listing::Tags(versions) => {
                         self.pull(url, best(url, range, versions, |it| it)?, false).await?
                     }
@@ -134,32 +134,32 @@ impl Fetcher<'_> {
                 }
             }
         };
-        Chart::new(package).map_err(|why| NoChart::Unreadable(format!("its chart cannot be read: {why}")))
+        Chart::new(package).map_err(|why| Gap::Broken(format!("its chart cannot be read: {why}")))
     }
 
     /// Returns the endpoint for a repository, with the credentials for that very host.
-    fn endpoint(&self, host: &str, path: &str, is_plain: bool) -> Result<Endpoint, NoChart> {
+    fn endpoint(&self, host: &str, path: &str, is_plain: bool) -> Result<Endpoint, Gap> {
         if is_plain && !self.is_all_plain && !self.access.trusted.contains(host) {
             return Ok(Endpoint::anonymous(host, true));
         }
-        self.registries.endpoint(host, path, is_plain).map_err(NoChart::Unreadable)
+        self.registries.endpoint(host, path, is_plain).map_err(Gap::Broken)
     }
 
-    fn registry(&self, repository: &str, is_insecure: bool) -> Result<(Endpoint, String), NoChart> {
+    fn registry(&self, repository: &str, is_insecure: bool) -> Result<(Endpoint, String), Gap> {
         let (host, path) = host::split_repository(repository);
         let is_listed = self.access.plain.contains(&host) || self.access.trusted.contains(&host);
         Ok((self.endpoint(&host, &path, is_insecure || is_listed || self.is_all_plain)?, path))
     }
 
-    fn unreadable(&self, error: &OciError) -> NoChart {
-        NoChart::Unreadable(if lacks_tls(error) {
+    fn unreadable(&self, error: &OciError) -> Gap {
+        Gap::Broken(if lacks_tls(error) {
             format!("its registry cannot be read: {error}. If it has no TLS, add --plain-http")
         } else {
             format!("its registry cannot be read: {}", self.registries.explain(error))
         })
     }
 
-    async fn list(&self, url: &str, name: Option<&str>) -> Result<Listing, NoChart> {
+    async fn list(&self, url: &str, name: Option<&str>) -> Result<Listing, Gap> {
         let Some(name) = name else {
             let (endpoint, path) = self.registry(url, false)?;
             let tags =
@@ -167,33 +167,33 @@ impl Fetcher<'_> {
             return Ok(Listing::Tags(tags.iter().map(|tag| tag.replace('_', "+")).collect()));
         };
         let url = format!("{}/index.yaml", url.trim_end_matches('/').trim_end_matches("/index.yaml"));
-        let url = Url::parse(&url)
-            .map_err(|why| NoChart::Missing(format!("spec.chart.url is not valid: {why}")))?;
+        let url =
+            Url::parse(&url).map_err(|why| Gap::Faulty(format!("spec.chart.url is not valid: {why}")))?;
         let entries = index::entries(&self.download(&url, MAX_INDEX).await?, name);
         let entries = entries.map_err(|why| {
-            NoChart::Unreadable(format!("{} is not the index of a Helm repository: {}", shown(&url), why.0))
+            Gap::Broken(format!("{} is not the index of a Helm repository: {}", shown(&url), why.0))
         })?;
         Ok(Listing::Index(url, entries))
     }
 
-    async fn download(&self, url: &Url, limit: usize) -> Result<Bytes, NoChart> {
+    async fn download(&self, url: &Url, limit: usize) -> Result<Bytes, Gap> {
         let (host, path) = host::split_repository(&url[url::Position::BeforeHost..url::Position::AfterPath]);
         let endpoint = self.endpoint(&host, &path, url.scheme() == "http")?;
         match self.registries.client.file(&endpoint, url, None, limit).await {
             Ok(File::Content(content, _)) => Ok(content),
-            Ok(_) => Err(NoChart::Unreadable(format!("{} has no content", shown(url)))),
+            Ok(_) => Err(Gap::Broken(format!("{} has no content", shown(url)))),
             Err(OciError { kind: OciErrorKind::Rejected { status: 404, .. }, .. }) => {
-                Err(NoChart::Missing(format!("{} does not exist", shown(url))))
+                Err(Gap::Faulty(format!("{} does not exist", shown(url))))
             }
             Err(error) => Err(self.unreadable(&error)),
         }
     }
 
     /// Fetches the archive of an `entry` in the index at `base`.
-    async fn archive(&self, base: &Url, entry: &IndexEntry) -> Result<Bytes, NoChart> {
+    async fn archive(&self, base: &Url, entry: &IndexEntry) -> Result<Bytes, Gap> {
         let url = base.join(&entry.url).ok().filter(|it| !entry.url.is_empty() && it.has_host());
         let url = url.filter(|it| ["http", "https", "oci"].contains(&it.scheme())).ok_or_else(|| {
-            NoChart::Missing(format!("{} has no valid address for version {}", shown(base), entry.version))
+            Gap::Faulty(format!("{} has no valid address for version {}", shown(base), entry.version))
         })?;
         if url.scheme() == "oci" {
             let address = shown(&url);
@@ -204,15 +204,15 @@ impl Fetcher<'_> {
         let archive = self.download(&url, MAX_CHART).await?;
         let stated = entry.digest.trim_start_matches("sha256:").to_lowercase();
         if !stated.is_empty() && Digest::of(&archive).as_str() != format!("sha256:{stated}") {
-            return Err(NoChart::Missing(format!("{} has another digest than its index says", shown(&url))));
+            return Err(Gap::Faulty(format!("{} has another digest than its index says", shown(&url))));
         }
         Ok(archive)
     }
 
     /// Fetches a chart from an OCI registry. `tag` may end in `@DIGEST`.
-    async fn pull(&self, repository: &str, tag: &str, is_insecure: bool) -> Result<Bytes, NoChart> {
+    async fn pull(&self, repository: &str, tag: &str, is_insecure: bool) -> Result<Bytes, Gap> {
         let (endpoint, path) = self.registry(repository, is_insecure)?;
-        let missing = |what: &str| NoChart::Missing(format!("{}/{path} has no {what} {tag}", endpoint.host));
+        let missing = |what: &str| Gap::Faulty(format!("{}/{path} has no {what} {tag}", endpoint.host));
         let reference = match tag.split_once('@') {
             Some((_, digest)) => digest.parse().ok().map(Reference::Digest),
             None => tag.replace('+', "_").parse().ok().map(Reference::Tag),

@@ -83,17 +83,17 @@ fn sides_of(release: &ObjectName, outcome: &Installations) -> Vec<Side> {
     all.filter(|it| it.release == *release).map(Workload::side).collect()
 }
 
+fn helm<'a>(rendering: &Rendering<'a>) -> Helm<'a> {
+    Helm { kube_version: rendering.kube_version, timeout: rendering.timeout, timeout_flag: "--timeout" }
+}
+
 /// Fetches the charts of `jobs`, and compares their objects.
 pub(super) fn review(rendering: &Rendering<'_>, jobs: &[Job], access: &Access<'_>) -> Result<Review, String> {
     let reviewed = interruptible(|cancel| {
         let registries = (rendering.open_registries)().map_err(|why| vec![why])?;
         let meter = Meter::new("Rendering");
         let options = Options {
-            helm: Helm {
-                kube_version: rendering.kube_version,
-                timeout: rendering.timeout,
-                timeout_flag: "--timeout",
-            },
+            helm: helm(rendering),
             api_versions: rendering.api_versions,
             sample: rendering.sample,
             progress: &|done, all| meter.count(done, all),

@@ -7,7 +7,6 @@ use solar_api::ReleaseSpec;
 use solar_build::Object;
 use solar_core::charts::values;
 use solar_review::Side;
-use solar_review::helm::Helm;
 use solar_review::moving_in::{self, Outcome, Replacement};
 use tokio_util::sync::CancellationToken;
 
@@ -38,12 +37,10 @@ pub fn compare<'a>(
 ) -> Result<Vec<Outcome>, String> {
     let registries = (rendering.open_registries)()?;
     let access = Access { built: &Built::of(built), trusted: plain, plain: BTreeSet::new() };
-    let helm =
-        Helm { kube_version: rendering.kube_version, timeout: rendering.timeout, timeout_flag: "--timeout" };
     let compared = registries.runtime.block_on(cancel.run_until_cancelled(async {
         let addresses = all.iter().map(|it| &it.new.setup.chart).collect();
         let charts = charts::fetch(&registries, &access, rendering.plain_http, addresses).await;
-        moving_in::compare(all, &charts, &helm, progress).await
+        moving_in::compare(all, &charts, &super::helm(rendering), progress).await
     }));
     compared.ok_or_else(|| "interrupted".to_owned())
 }

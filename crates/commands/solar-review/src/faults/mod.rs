@@ -18,7 +18,6 @@ pub(crate) use self::kinds::{Apis, built_in};
 pub use self::verdict::Faults;
 pub(crate) use self::verdict::{Circumstances, applies_on_server, judge};
 pub(crate) use self::yaml::{print_as_flux, read_as_flux};
-use crate::difference;
 use crate::objects::Key;
 use crate::render::FROM_CLUSTER;
 
@@ -79,10 +78,10 @@ impl<'a> Place<'a> {
     }
 
     fn note(&mut self, refusal: Refusal, problem: &str) {
-        let Key { kind, namespace, name, .. } = Key::of(self.object);
+        let key = Key::of(self.object);
         self.found.push(Fault {
-            title: difference::title(&kind, &namespace, &name).trim().to_owned(),
-            kind,
+            title: key.title().trim().to_owned(),
+            kind: key.kind,
             hook: hook_of(self.object).map(str::to_owned),
             path: self.path.clone(),
             problem: problem.to_owned(),
@@ -134,9 +133,7 @@ pub(crate) fn find(
     // Helm prints hooks last, so of an object and a hook with one name, the hook gets the fault.
     for object in templated {
         let mut key = Key::of(object);
-        if key.namespace == namespace {
-            key.namespace.clear();
-        }
+        key.namespace = String::from(key.namespace_or(namespace));
         let is_named = !key.name.is_empty() && !key.name.contains(FROM_CLUSTER);
         if is_named && !seen.insert((key, object["apiVersion"].as_str())) {
             let refusal = if hook_of(object).is_some() { Refusal::ByFlux } else { Refusal::Always };

@@ -9,6 +9,7 @@ use super::{Place, Refusal};
 use crate::claims;
 use crate::danger::amount;
 use crate::objects::Key;
+use crate::objects::items;
 
 const PROTOCOLS: &[&str] = &["TCP", "UDP", "SCTP"];
 
@@ -74,10 +75,6 @@ fn of_type(name: &str) -> &'static [(&'static str, Rule)] {
     }
 }
 
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
-}
-
 fn entries(map: &Value) -> impl Iterator<Item = (&String, &Value)> {
     map.as_object().into_iter().flatten()
 }
@@ -114,7 +111,7 @@ impl Rule {
             }
             Self::Unique(key, refusal) => {
                 let mut seen = BTreeSet::new();
-                for item in items(value).iter().filter(|it| !is_missing(&it[key])) {
+                for item in items(value).filter(|it| !is_missing(&it[key])) {
                     let name = item[key].as_str().map_or_else(|| item[key].to_string(), str::to_owned);
                     if !seen.insert((name.clone(), item["protocol"].as_str().unwrap_or("TCP"))) {
                         place.note(refusal, &format!("has {name} twice"));
@@ -187,8 +184,8 @@ pub(super) fn check(type_name: &str, value: &Value, place: &mut Place<'_>) {
                 }
             }
         }
-        "ServiceSpec" if items(&value["ports"]).len() > 1 => {
-            for (index, port) in items(&value["ports"]).iter().enumerate() {
+        "ServiceSpec" if items(&value["ports"]).count() > 1 => {
+            for (index, port) in items(&value["ports"]).enumerate() {
                 Rule::Required.check(&port["name"], place.field("ports").item(index).field("name"));
             }
         }
@@ -197,14 +194,14 @@ pub(super) fn check(type_name: &str, value: &Value, place: &mut Place<'_>) {
 }
 
 fn check_mounts(pod: &Value, place: &mut Place<'_>) {
-    let claims = items(&place.object["spec"]["volumeClaimTemplates"]).iter().map(|it| &it["metadata"]);
-    let volumes: Vec<_> = items(&pod["volumes"]).iter().chain(claims).map(|it| &it["name"]).collect();
+    let claims = items(&place.object["spec"]["volumeClaimTemplates"]).map(|it| &it["metadata"]);
+    let volumes: Vec<_> = items(&pod["volumes"]).chain(claims).map(|it| &it["name"]).collect();
     // A webhook may add the volume to a Pod, and older API servers do not check the template of a StatefulSet.
     let is_open = place.object["kind"] == "Pod" || place.object["kind"] == "StatefulSet";
     let refusal = if is_open { Refusal::Perhaps } else { Refusal::IfStillMissing };
     for list in ["containers", "initContainers"] {
-        for (index, container) in items(&pod[list]).iter().enumerate() {
-            for (at, mount) in items(&container["volumeMounts"]).iter().enumerate() {
+        for (index, container) in items(&pod[list]).enumerate() {
+            for (at, mount) in items(&container["volumeMounts"]).enumerate() {
                 if !volumes.contains(&&mount["name"]) {
                     place
                         .field(list)
@@ -249,7 +246,7 @@ pub(super) fn check_metadata(is_built_in: bool, mut place: Place<'_>) {
     check_labels_and_annotations(metadata, &mut place);
     for (field, is_set) in [
         ("uid", !is_missing(&metadata["uid"])),
-        ("managedFields", !items(&metadata["managedFields"]).is_empty()),
+        ("managedFields", items(&metadata["managedFields"]).next().is_some()),
     ] {
         if is_set {
             place.field(field).note(Refusal::OnServer, "is copied from a cluster");

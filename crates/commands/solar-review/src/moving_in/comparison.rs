@@ -6,7 +6,6 @@ use serde_json::Value;
 
 use super::{Hooks, Replacement};
 use crate::configuration::{names_secret, pod_template};
-use crate::difference::title;
 use crate::objects::{Key, Objects, RANDOM, Role, decode_secret, random_paths};
 use crate::{danger, generated};
 
@@ -21,7 +20,7 @@ pub(super) struct Comparable {
 }
 
 fn name(key: &Key) -> String {
-    title(&key.kind, &key.namespace, &key.name).trim().to_owned()
+    key.title().trim().to_owned()
 }
 
 pub(super) fn hooks(objects: &Objects) -> Hooks {

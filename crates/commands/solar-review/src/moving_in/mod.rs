@@ -21,7 +21,7 @@ use crate::faults::{self, Circumstances};
 use crate::helm::Helm;
 use crate::program::Failure;
 use crate::render::{self, Extras, Occasion, Rendering};
-use crate::{Chart, Charts, NoChart, Setup, Side, edited, objects};
+use crate::{Chart, Charts, Setup, Side, chart, edited, objects};
 
 /// The version with which the other tool renders a chart.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,16 +130,12 @@ pub async fn compare(
     helm: &Helm<'_>,
     progress: &dyn Fn(usize),
 ) -> Vec<Outcome> {
-    let (width, done) =
-        (std::thread::available_parallelism().map_or(2, |it| (it.get() * 2).min(16)), Cell::new(0));
+    let (width, done) = (solar_build::parallel::width(), Cell::new(0));
     let slots = &Semaphore::new(width);
     let one = async |(at, replacement): (usize, &Replacement)| {
-        let outcome = match charts.get(&replacement.new.setup.chart) {
-            Some(Ok(chart)) => Sides { replacement, chart, helm, slots }.outcome().await,
-            Some(Err(NoChart::Missing(why) | NoChart::Unreadable(why) | NoChart::Unknown(why))) => {
-                Finding::NotCompared(why.clone()).into()
-            }
-            None => Finding::NotCompared("its chart was not fetched".to_owned()).into(),
+        let outcome = match chart::of(&replacement.new, charts) {
+            Ok(chart) => Sides { replacement, chart, helm, slots }.outcome().await,
+            Err(gap) => Finding::NotCompared(gap.why()).into(),
         };
         done.set(done.get() + 1);
         progress(done.get());

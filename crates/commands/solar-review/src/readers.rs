@@ -1,0 +1,85 @@
+//! Finds the other workloads of a Target whose Pods may read a changed ConfigMap or Secret.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use solar_core::discovery;
+
+use crate::configuration::{self, Changed, Remedy};
+use crate::gains::may_be;
+use crate::objects::{Key, Objects};
+use crate::shared::content;
+use crate::summary::Part;
+use crate::{Address, Charts, Job, Resident, Side, Stay};
+
+/// One input of such a workload.
+pub(crate) struct Candidate<'a> {
+    pub resident: &'a Resident,
+    /// Its state before, if it is upgraded.
+    pub earlier: Option<&'a Side>,
+    /// The positions of the parts with the changes.
+    pub parts: BTreeSet<usize>,
+}
+
+/// Returns the other workloads beside the changed configuration of `part`. Without stages, no Target would try it first anyway.
+fn beside<'a>(part: &Part<'a>) -> impl Iterator<Item = (&'a Job, &'a Resident)> {
+    let jobs = part.jobs.iter().filter(|job| job.stage.is_some() && !part.finding.changed().is_empty());
+    let all = jobs.flat_map(|job| job.residents.iter().map(move |resident| (*job, resident)));
+    all.filter(|(job, resident)| *resident.release != job.release && resident.stay != Stay::IsReplaced)
+}
+
+/// Returns whether `side`, whose chart has the `listed` objects, runs in a namespace in which `part` changes configuration.
+fn is_near(part: &Part<'_>, side: &Side, listed: &[Key]) -> bool {
+    let mut namespaces = listed.iter().map(|it| &it.namespace).chain([&side.setup.namespace]);
+    namespaces.any(|own| part.finding.changed().iter().any(|it| may_be(own, &it.namespace)))
+}
+
+/// Returns the charts that [`of`] needs for `part`. Only a chart of `build` can list objects in other namespaces.
+pub(crate) fn addresses<'a>(part: &Part<'a>) -> impl Iterator<Item = &'a Address> {
+    let is_built = |range: &str| discovery::version(range).is_some_and(|it| discovery::names_content(&it));
+    let needed = beside(part).map(|(_, resident)| &resident.side).filter(move |side| {
+        is_near(part, side, &[])
+            || matches!(&side.setup.chart, Address::Range { range, .. } if is_built(range))
+    });
+    needed.map(|side| &side.setup.chart)
+}
+
+/// Returns the distinct candidates for all `parts`.
+pub(crate) fn of<'a>(parts: &[Part<'a>], charts: &Charts) -> Vec<Candidate<'a>> {
+    let (mut positions, mut all) = (BTreeMap::new(), Vec::new());
+    for (position, part) in parts.iter().enumerate() {
+        for (job, resident @ Resident { release, side, stay }) in beside(part) {
+            let listed = charts.get(&side.setup.chart).and_then(|it| it.as_ref().ok()?.listed.as_deref());
+            if is_near(part, side, listed.unwrap_or_default()) {
+                let mut replaced = job.residents.iter().filter(|it| it.stay == Stay::IsReplaced);
+                let earlier = replaced.find(|it| it.release == *release).map(|it| &it.side);
+                let input = (release, stay, content(side), earlier.map(content));
+                let at = *positions.entry(input).or_insert(all.len());
+                if at == all.len() {
+                    all.push(Candidate { resident, earlier, parts: BTreeSet::new() });
+                }
+                all[at].parts.insert(position);
+            }
+        }
+    }
+    all
+}
+
+/// Returns a sentence for each of the `changed` objects that the Pods of `resident` do not try. Its objects go from `old` to `new`.
+pub(crate) fn untried(
+    changed: &[Changed],
+    Resident { release, side, stay }: &Resident,
+    (old, new): (&Objects, &Result<Objects, String>),
+) -> BTreeSet<String> {
+    let advice = (&*format!(" in Release {release}"), Remedy::Move);
+    let old = (*stay == Stay::Arrives).then_some(old);
+    match new {
+        Ok(new) => configuration::untried(changed, (old, new), &side.setup.namespace, advice),
+        Err(why) => {
+            let cause = format!(
+                "no Pod is known to try the change. Release {release} may read it, and is not rendered: {why}"
+            );
+            let unread = changed.iter().filter(|it| !it.is_read);
+            unread.map(|it| format!("{} changes, but {cause}", it.key.title())).collect()
+        }
+    }
+}
