@@ -53,7 +53,7 @@ fn a_rival_from_a_backup_only_displaces_a_workload_after_an_acceptance_and_a_con
             let removing = said(&sim, "Target", "r-1", "Removing");
             assert!(
                 removing.starts_with("True/UnbindingNotSeen")
-                    && removing.contains("unbind Release fleet/rival"),
+                    && removing.contains("remove Release fleet/rival"),
                 "{removing}"
             );
             confirm(&sim, &["fleet/db", "--target", "fleet/r-1"]).await.unwrap();

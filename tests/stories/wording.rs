@@ -43,8 +43,8 @@ fn messages(server: &Server) -> Vec<String> {
 async fn print(git: &Pipeline, arguments: &[&str]) -> String {
     let (client, clock) = (&git.sim.client, &git.sim.running.app.clock);
     let text = match Cli::parse_from([&["solar-controller"], arguments].concat()).command {
-        Command::Status(args) => status::show(&args, client, "", clock).await.unwrap(),
-        Command::Plan(args) => plan::show(&args, client, clock).await.unwrap().text,
+        Command::Status(args) => Box::pin(status::show(&args, client, "", clock)).await.unwrap(),
+        Command::Plan(args) => Box::pin(plan::show(&args, client, clock)).await.unwrap().text,
         other => panic!("{other:?}"),
     };
     assert_plain(&text);
@@ -58,11 +58,12 @@ async fn deliver(git: &Pipeline, expected: &str) -> String {
     std::fs::write(&file, json!({ "apiVersion": "v1", "kind": "List", "items": items }).to_string()).unwrap();
     print(git, &["plan", "-n", "fleet", "-f", file.path().to_str().unwrap()]).await;
 
-    let run = git.apply().await;
+    let run = Box::pin(git.apply()).await;
     assert_plain(&git.follow(&run, MOMENT).await.unwrap().render(Format::Text));
     pass(MOMENT).await;
 
-    let facts = solar_doctor::read::facts(&git.sim.client, "", None, git.sim.server.now()).await.unwrap();
+    let facts =
+        Box::pin(solar_doctor::read::facts(&git.sim.client, "", None, git.sim.server.now())).await.unwrap();
     for check in Check::value_variants() {
         assert_plain(&format!("{:?}", check.run(&facts)));
     }
