@@ -187,6 +187,7 @@ async fn record(
     {
         keep(ctx, &written);
     }
+    ctx.memory().core.logged.clear();
     for event in &plan.events {
         app.events.emit(Regarding::new(ReleaseKind::KIND, &release.meta), event.clone());
     }

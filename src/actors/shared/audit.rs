@@ -24,6 +24,7 @@ pub fn log<'a>(app: &App, lines: impl IntoIterator<Item = &'a Line>) {
             revision = text(&line.revision),
             commit = text(&line.commit),
             version = text(&line.version),
+            digest = text(&line.digest),
             stage = text(&line.stage),
             check = text(&line.check),
             state = text(&line.state),

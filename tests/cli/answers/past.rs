@@ -7,9 +7,9 @@ use test_bed::tool;
 use super::place::{Kind, Place, stages};
 use crate::cli::scene::{Scene, until};
 
-const KEYS: [&str; 12] = [
-    "audit", "time", "cluster", "release", "workload", "revision", "commit", "version", "stage", "check",
-    "state", "by",
+const KEYS: [&str; 13] = [
+    "audit", "time", "cluster", "release", "workload", "revision", "commit", "version", "digest", "stage",
+    "check", "state", "by",
 ];
 const COMMIT: &str = "8edd166a1b2c3d4e5f60718293a4b5c6d7e8f901";
 const SECRET: &str = "do-not-log-me";
@@ -80,7 +80,10 @@ fn the_log_answers_what_ran_on_a_cluster_and_who_approved_it() {
     );
 
     let [ran] = &ask(&scene, "past/prod-1", "2999-01-01T00:00:00Z")[..] else { panic!("{}", scene.log()) };
-    assert_eq!((&ran["commit"], &ran["approvedBy"]), (&json!(COMMIT), &json!([eve])));
+    assert_eq!(
+        (&ran["ran"]["commit"], &ran["approvals"]),
+        (&json!(COMMIT), &json!([{ "stage": "prod", "by": eve }]))
+    );
     assert_eq!(ask(&scene, "past/prod-1", "2001-01-01T00:00:00Z"), [] as [Value; 0]);
 
     run("rollout undo past/web --now");

@@ -107,6 +107,11 @@ fn a_silent_canary_keeps_the_withdrawn_revision(shop: &mut Shop) {
     shop.press("pause");
     shop.press("undo");
     shop.browser.shows(&["is the stable one", "2 current"]);
+    let tasks = || shop.kubectl("get rendertasks --field-selector spec.ownerName=canary -o yaml");
+    crate::cli::scene::until("the tasks of the withdrawn revision are gone", tasks, |it| {
+        !it.contains(&withdrawn)
+    });
+    shop.open(WEB, &["is the stable one"]);
 
     let canary = "#targets + .table tr:has(a[href$='/canary'])";
     let [given, runs] = ["Given", "Runs"].map(|it| shop.text(&format!("{canary} [data-label={it}]")));

@@ -91,7 +91,7 @@ pub use rollout_status::{
     Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
-pub use target::{ConnectSettings, HeldRelease, Target, TargetSpec, TargetStatus};
+pub use target::{ConnectSettings, HeldRelease, ReplacedRevision, Target, TargetSpec, TargetStatus};
 pub use target_report::{
     ChartState, Health, HealthState, ReportedChart, Restarts, StoppedRelease, TargetReport, TargetReportSpec,
     TargetReportStatus,

@@ -176,6 +176,9 @@ pub struct TargetStatus {
     /// The unbound Releases whose workloads are still in its charts, or in its last report, as `NAMESPACE/NAME`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub leaving: Vec<String>,
+    /// The replaced revisions that the cluster may still report; at most 64.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub replaced: Vec<ReplacedRevision>,
     /// The unique names of the Releases that had Deployments, StatefulSets or DaemonSets before their last change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub with_workloads: Vec<String>,
@@ -191,6 +194,17 @@ pub struct TargetStatus {
     /// Whether the cluster has reported, also to an earlier management cluster. The Target is then silent without a report.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub had_reported: bool,
+}
+
+/// A revision that a later bootstrap chart has replaced.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct ReplacedRevision {
+    /// The ReleaseRevision as `NAMESPACE/NAME`.
+    pub revision: String,
+    /// The digest of its release chart.
+    pub digest: String,
+    /// The last bootstrap version that had it.
+    pub version: i64,
 }
 
 /// A Release that a Target holds.

@@ -174,8 +174,12 @@ impl<'s> Grid<'s> {
         let version = chart.and_then(|it| self.version(target, release, it, None));
         // The counts of a Release that exists only have the Targets that it selects.
         let is_deleted = self.snapshot.is_missing(&Object::new("Release", release));
-        let state =
-            if reason == HoldReason::Leaving { WorkloadState::Updating } else { WorkloadState::Behind };
+        let state = match self.snapshot.states.get(&target.meta.name).map(|it| it.phase) {
+            _ if chart.and_then(problem).is_some() => WorkloadState::Failed,
+            Some(Phase::Silent) => WorkloadState::Silent,
+            _ if reason == HoldReason::Leaving => WorkloadState::Updating,
+            _ => WorkloadState::Behind,
+        };
         Cell {
             state: is_deleted.then_some(state),
             phase,

@@ -122,10 +122,14 @@ fn results(checks: &[Checked<'_>], now: Timestamp) -> String {
 }
 
 /// Returns a table of the stages that were approved or have ended, if there are any.
-fn stages(entries: &[Entry<'_>]) -> Option<String> {
+fn stages(entries: &[Entry<'_>], state: &RolloutStatus) -> Option<String> {
     let mut rows = vec![["REVISION", "STAGE", "APPROVED BY", "APPROVED", "ENDED"].map(Cell::from)];
-    let text = |time: Option<&Time>| time.map(|it| format!("{:.0}", it.0)).unwrap_or_default();
     for Entry { revision, approvals, passes, .. } in entries {
+        let attempt =
+            state.attempts.iter().find(|it| it.revision == *revision).and_then(|it| it.start_time.as_ref());
+        let remark = |time| if Some(time) < attempt { " (earlier attempt)" } else { "" };
+        let text =
+            |time: Option<_>| time.map(|it: &Time| format!("{:.0}{}", it.0, remark(it))).unwrap_or_default();
         let mut seen = BTreeSet::new();
         let names = passes.iter().map(|it| &it.stage).chain(approvals.iter().map(|it| &it.stage));
         for stage in names.filter(|it| seen.insert(*it)) {
@@ -213,7 +217,7 @@ pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) 
     let version = if subject.release.spec.chart.is_some() { "VERSION" } else { "COMPONENTVERSION" };
     let mut rows = vec![["REVISION", "ROLE", version, "AGE", "GIVEN", "CHANGE-CAUSE"].map(Cell::from)];
     let repositories: BTreeSet<_> = entries.iter().filter_map(|it| it.source.as_ref()?.repository).collect();
-    let stages = stages(&entries);
+    let stages = stages(&entries, state);
     for it in entries {
         let age = it.created.map(|time| age(time, now)).unwrap_or_default();
         let targets = match it.pending {

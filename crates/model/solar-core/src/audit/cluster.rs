@@ -58,28 +58,35 @@ impl Logged {
             return Vec::new();
         };
         let current = fingerprint((&stored.meta.uid, stored.version));
-        if std::mem::replace(&mut self.report, current) == current {
+        // Without Flux, a report lacks the workloads that still run.
+        let is_blind = report.releases.is_empty() && report.bootstrap.state.is_problem();
+        if is_blind || std::mem::replace(&mut self.report, current) == current {
             return Vec::new();
         }
         // The records of removals name the workloads that have left while no controller was running.
-        let removed = newest_bootstrap(cache, name).into_iter().flat_map(|it| it.removed()).map(|it| it.name().into());
-        let earlier = self.lines.iter().map(|(workload, _)| workload.clone()).chain(removed).map(|it| (it, None));
-        let all: BTreeMap<Arc<str>, _> = earlier.chain(report.releases.iter().map(|it| (it.name.clone(), Some(it)))).collect();
-        let (origins, mut news, mut lines) = (Origins { cache, target: name, report }, Vec::new(), Vec::new());
+        let removed =
+            newest_bootstrap(cache, name).into_iter().flat_map(|it| it.removed()).map(|it| it.name().into());
+        let earlier =
+            self.lines.iter().map(|(workload, _)| workload.clone()).chain(removed).map(|it| (it, None));
+        let all: BTreeMap<Arc<str>, _> =
+            earlier.chain(report.releases.iter().map(|it| (it.name.clone(), Some(it)))).collect();
+        let (origins, mut news, mut lines) =
+            (Origins { cache, target: name, report }, Vec::new(), Vec::new());
         for (workload, chart) in all {
             let (digest, state) = (chart.and_then(Chart::subject), chart.map_or(REMOVED, state));
-            let entry = origins.entry(&workload, digest);
-            let print = fingerprint((digest, state, entry.and_then(|it| it.revision.as_ref())));
+            let given = chart.and_then(|it| origins.revision(it));
+            let print = fingerprint((digest, state, &given));
             lines.push((workload.clone(), print));
             if self.lines.binary_search(&(workload.clone(), print)).is_ok() {
                 continue;
             }
-            let release = entry.map(InstalledRelease::release).or_else(|| release_of(cache, name, &workload));
+            let given = given.and_then(|it| rollout::find(cache, &it));
+            let release = given.map(|it| it.release.clone()).or_else(|| release_of(cache, name, &workload));
             let delivery = deliveries.iter().find(|it| Some(&it.release) == release.as_ref());
-            let Origin { revision, commit } = chart.map(|it| origins.of_subject(it, delivery)).unwrap_or_default();
+            let Origin { revision, commit } =
+                chart.map(|it| origins.of_subject(it, delivery)).unwrap_or_default();
             // A report only has the version of the installed chart.
             let reported = chart.filter(|it| it.attempted.is_none()).and_then(|it| it.version.as_deref());
-            let given = || Some(rollout::find(cache, entry?.revision.as_deref()?)?.plain_version());
             news.push(Line {
                 // The clock of an agent may be wrong. A file, however, can be days old when it arrives.
                 time: report.arrived_at.filter(|_| report.is_from_agent()).or(Some(report.time())),
@@ -88,7 +95,8 @@ impl Logged {
                 workload: workload.to_string(),
                 revision: revision.unwrap_or_default(),
                 commit: commit.unwrap_or_default(),
-                version: reported.or_else(given).unwrap_or_default().to_owned(),
+                version: reported.or(given.map(|it| it.plain_version())).unwrap_or_default().to_owned(),
+                digest: digest.map(|it| format!("sha256:{}", it.to_hex())).unwrap_or_default(),
                 state: state.to_owned(),
                 ..Line::default()
             });
@@ -100,7 +108,8 @@ impl Logged {
 
 /// Returns a line for each confirmation among the annotations with these `keys`, which `target` is about to delete.
 pub fn of_confirmations(cache: &Cache, target: &CachedTarget, keys: &[Box<str>]) -> Vec<Line> {
-    let used = target.confirmations.iter().filter(|(key, _)| keys.contains(key)).filter_map(|(_, it)| it.as_ref());
+    let used =
+        target.confirmations.iter().filter(|(key, _)| keys.contains(key)).filter_map(|(_, it)| it.as_ref());
     let lines = used.filter(|it| it.is_for(target)).filter_map(|it| {
         let (name, workload) = (&target.meta.name, Identity::parse(&it.identity)?.name);
         Some(Line {

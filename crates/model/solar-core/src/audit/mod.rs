@@ -57,6 +57,8 @@ pub struct Line {
     pub commit: String,
     /// The version of its chart.
     pub version: String,
+    /// The digest of the release chart in a report.
+    pub digest: String,
     /// The stage.
     pub stage: String,
     /// The check.

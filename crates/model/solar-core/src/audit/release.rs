@@ -28,11 +28,17 @@ impl OrderedBy {
 }
 
 /// Returns the lines for the step from `old` to `new`.
-pub(crate) fn of_release(cache: &Cache, release: &CachedRelease, old: &ReleaseStatus, new: &ReleaseStatus) -> Vec<Line> {
+pub(crate) fn of_release(
+    cache: &Cache,
+    release: &CachedRelease,
+    old: &ReleaseStatus,
+    new: &ReleaseStatus,
+) -> Vec<Line> {
     let (name, current) = (&release.meta.name, Milestone::all(new).pop());
     let earlier = Milestone::all(old).pop().map(|it| it.revision);
     let begun = current.iter().filter(|it| Some(&it.revision) != earlier.as_ref());
-    let begun = begun.map(|it| Line { subject: Subject::Revision, revision: it.revision.clone(), ..Line::default() });
+    let begun =
+        begun.map(|it| Line { subject: Subject::Revision, revision: it.revision.clone(), ..Line::default() });
     let passes = new.passes.iter().filter(|it| !old.passes.contains(it)).map(|it| Line {
         subject: Subject::Pass,
         revision: it.revision.clone(),
@@ -43,11 +49,17 @@ pub(crate) fn of_release(cache: &Cache, release: &CachedRelease, old: &ReleaseSt
         let stored = rollout::find(cache, &rollout::name(name, &line.revision));
         let stored = stored.map(|it| (it.commit.as_deref().unwrap_or_default(), it.plain_version()));
         // Without stages, no revision is stored.
-        let own = current.as_ref().filter(|it| it.revision == line.revision).map(|it| (&*it.commit, &*it.version));
+        let own =
+            current.as_ref().filter(|it| it.revision == line.revision).map(|it| (&*it.commit, &*it.version));
         let (commit, version) = stored.or(own).unwrap_or_default();
         Line { release: name.to_string(), commit: commit.to_owned(), version: version.to_owned(), ..line }
     };
-    rollout::steered(release.rollout.as_deref(), old, new).into_iter().chain(begun).chain(passes).map(complete).collect()
+    rollout::steered(release.rollout.as_deref(), old, new)
+        .into_iter()
+        .chain(begun)
+        .chain(passes)
+        .map(complete)
+        .collect()
 }
 
 #[cfg(test)]

@@ -2,9 +2,7 @@
 
 use super::Delivery;
 use crate::charts::layout;
-use crate::naming::hash::PayloadHash;
 use crate::naming::object::ObjectName;
-use crate::render_task::InstalledRelease;
 use crate::rollout::{self, source};
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
@@ -30,17 +28,21 @@ pub struct Origin {
     pub commit: Option<String>,
 }
 
-impl<'a> Origins<'a> {
-    /// Returns the entry for the workload `name` with the release chart `digest`. Revisions can share a chart, so the bootstrap
-    /// chart that the cluster has reported comes first.
-    pub fn entry(self, name: &str, digest: Option<PayloadHash>) -> Option<&'a InstalledRelease> {
-        let (digest, tasks) =
-            (digest?.to_hex(), self.cache.render_tasks.by(&IndexKey::Owner(self.target.clone())));
-        let entries = tasks.filter_map(|task| {
-            let entry = task.installs.iter().find(|it| *it.name == *name && it.has_digest(&digest))?;
-            Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, entry))
+impl Origins<'_> {
+    /// Returns the ReleaseRevision of the chart that the state of `chart` describes. Revisions can share a release chart, so the
+    /// first one counts that the reported bootstrap chart can have.
+    pub fn revision(self, chart: &Chart) -> Option<ObjectName> {
+        let digest = chart.subject()?.to_hex();
+        let tasks = self.cache.render_tasks.by(&IndexKey::Owner(self.target.clone()));
+        let given = tasks.filter_map(|task| {
+            let entry = task.installs.iter().find(|it| it.name == chart.name && it.has_digest(&digest))?;
+            Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, entry.revision.as_deref()?.clone()))
         });
-        Some(entries.min_by_key(|(version, _)| version.abs_diff(self.report.version))?.1)
+        let replaced = self.cache.targets.get(self.target)?.status.get().replaced;
+        let replaced = replaced.iter().filter(|it| it.digest.ends_with(&digest));
+        let all = given.chain(replaced.map(|it| (it.version, rollout::target_name(&it.revision, ""))));
+        let reported = self.report.version;
+        Some(all.min_by_key(|(version, _)| (*version < reported, version.abs_diff(reported)))?.1)
     }
 
     /// Returns the origin of the chart that the state of `chart` describes. `delivery` is that of its Release.
@@ -58,7 +60,8 @@ impl<'a> Origins<'a> {
     }
 
     fn stored(self, chart: &Chart) -> Origin {
-        let revision = self.entry(&chart.name, chart.subject()).and_then(|it| it.revision.as_deref());
+        let revision = self.revision(chart);
+        let revision = revision.as_ref();
         Origin {
             revision: revision.map(|it| rollout::id_in(&it.name).to_owned()),
             commit: revision

@@ -304,7 +304,8 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, edited, leaving, observed_inputs, with_workloads, with_objects, writer, agent_key, had_reported }
+    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held, edited, leaving, replaced, observed_inputs, with_workloads, with_objects, writer, agent_key, had_reported }
+    api::ReplacedRevision { revision, digest, version }
     api::HeldRelease { release, reason, message, identity, until, running, wanted }
     api::ReleaseStatus {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,

@@ -16,7 +16,9 @@ use super::next::wait::Wait;
 use super::past::Past;
 use super::past::precaution::Precaution;
 use super::report::installed::{self, Comparison};
-use super::report::{cause, condition_events, conditions, differences, inputs, removing, signing, status};
+use super::report::{
+    cause, condition_events, conditions, differences, inputs, removing, replaced, signing, status,
+};
 use super::wanted::registry::{self, RenderRegistry};
 use super::wanted::releases::{self, Releases};
 use super::wanted::workloads;
@@ -128,6 +130,7 @@ fn next_status(
     bootstrap::record::show(view, past, &mut status);
     removing::set(view, past, next, &mut status);
     status.leaving = removing::leaving(view, past);
+    status.replaced = replaced::of(view, owned, past);
     signing::set_certificates(past, registry, &mut status);
     status.report_request_time =
         rollout::report_request(view.cache, view.target).or(status.report_request_time);

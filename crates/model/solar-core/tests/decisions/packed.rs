@@ -99,6 +99,7 @@ proptest! {
             leaving: a.iter().cloned().collect(),
             observed_inputs: b.clone().zip(c.clone()).into_iter().collect(),
             edited: vec!["fleet/web".to_owned()],
+            replaced: a.iter().map(|it| api::ReplacedRevision { revision: it.clone(), digest: String::new(), version: numbers.0 }).collect(),
             with_workloads: a.iter().cloned().collect(),
             with_objects: b.iter().cloned().collect(),
             writer: a.clone(),

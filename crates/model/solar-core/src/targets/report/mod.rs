@@ -7,6 +7,7 @@
 //! | `vanished` | the failure of a change that removes all workloads of a Release |
 //! | `differences` | how held Releases differ from their workloads after a restore or a rebuild |
 //! | `removing` | the condition `Removing`, and the workloads that are leaving |
+//! | `replaced` | the revisions that the cluster may still report, although their tasks are gone |
 //! | `inputs` | which inputs the status describes |
 //! | `condition_events` | events about a changed status |
 //! | `signing` | the certificates in the status, and the charts that a signature does not cover |
@@ -20,6 +21,7 @@ pub(super) mod installed;
 pub(super) mod partial;
 pub(super) mod readiness;
 pub(super) mod removing;
+pub(super) mod replaced;
 pub(super) mod signing;
 pub(super) mod status;
 mod vanished;

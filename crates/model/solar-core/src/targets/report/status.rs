@@ -114,8 +114,10 @@ pub(crate) fn write(view: &View<'_>, status: &api::TargetStatus) -> Option<Targe
     let stored = vanished::with_additions(view.target.status.get(), status);
     // An outdated CRD drops the cause, so its absence is no difference.
     let cause = stored.cause.clone().or_else(|| status.cause.clone());
+    // The replaced revisions come with the write for a new chart, and go with any later one.
+    let (conditions, replaced) = (status.conditions.clone(), status.replaced.clone());
     let same = condition::same(&stored.conditions, &status.conditions)
-        && api::TargetStatus { conditions: status.conditions.clone(), cause, ..stored } == *status;
+        && api::TargetStatus { conditions, cause, replaced, ..stored } == *status;
     (!same).then(|| TargetStep::WriteStatus(status.clone()))
 }
 
