@@ -17,6 +17,7 @@ use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::resource::{EnvResourceDetector, TelemetryResourceDetector};
 use opentelemetry_sdk::trace::SdkTracerProvider;
 use reqwest::redirect;
+use solar_fleet::root_cause;
 use tokio::runtime::{Builder, Runtime};
 use tokio::time::Instant;
 use tracing::{Level, Metadata};
@@ -133,12 +134,4 @@ impl HttpClient for Collector {
         response.headers_mut().extend(retry_after.map(|value| (header::RETRY_AFTER, value)));
         Ok(response)
     }
-}
-
-/// Returns the innermost error, such as "Connection refused".
-fn root_cause<'a>(mut error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static) {
-    while let Some(source) = error.source() {
-        error = source;
-    }
-    error
 }

@@ -35,8 +35,7 @@ pub fn versions(snapshot: &Snapshot) -> Vec<Version> {
     for target in cache.targets.iter() {
         let name = &target.meta.name;
         let is_silent = snapshot.shown_state(name).is_some_and(|it| it.phase == Phase::Silent);
-        let report = cache.reports.get(name).and_then(|it| it.of_target(target).ok());
-        if let Some(report) = report.filter(|it| it.is_from_agent() && !is_silent) {
+        if let Some(report) = snapshot.report(target).filter(|it| it.is_from_agent() && !is_silent) {
             targets.entry(report.agent_version.as_deref()).or_default().push(name.to_string());
         }
     }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_core::naming::object::ObjectName;
 use solar_core::naming::selector;
+use solar_explain::advice::Advice;
 use solar_explain::escape::word;
 
-use crate::objects::{DoctorFinding, manual, remedy};
+use crate::objects::{DoctorFinding, manual};
 
 const PAGE: &str = "operate#alerts";
 
@@ -102,12 +103,8 @@ impl Part {
 pub(super) fn check(Monitoring { rules, monitors }: &Monitoring) -> Result<Option<DoctorFinding>, String> {
     if rules.objects.is_empty() {
         let fix = "Install the alerts. If Prometheus reads them from a file, pass --skip alerts.";
-        return Ok(Some(DoctorFinding {
-            message: "no PrometheusRule has the alerts of the controller, so failures raise no alert"
-                .to_owned(),
-            objects: Vec::new(),
-            advice: manual(fix, "operate#alerts"),
-        }));
+        let message = "no PrometheusRule has the alerts of the controller, so failures raise no alert";
+        return Ok(Some(DoctorFinding::general(message, manual(fix, PAGE))));
     }
     let results = [rules, monitors].map(|part| part.unloaded().map(|it| it.map(|object| (part, object))));
     let unloaded: Vec<_> = results.iter().flatten().flatten().copied().collect();
@@ -117,8 +114,8 @@ pub(super) fn check(Monitoring { rules, monitors }: &Monitoring) -> Result<Optio
     let kinds = unloaded.iter().map(|(part, _)| part.kind).collect::<Vec<_>>().join(" or the ");
     let values = unloaded.iter().map(|(part, _)| part.value).collect::<Vec<_>>().join(" and ");
     let advice = match part.lacking(first) {
-        Some(labels) => remedy(
-            &format!(
+        Some(labels) => Advice::new(
+            format!(
                 "Add the labels that Prometheus selects. With Helm, set them in {values}. For the first object:"
             ),
             format!(

@@ -20,7 +20,7 @@ use solar_explain::phase::Phase;
 use solar_explain::{Gap, NO_FLUX, Snapshot};
 
 use super::alerts::{self, Monitoring};
-use crate::objects::{self, DoctorFinding, Scope, about, manual, remedy};
+use crate::objects::{self, DoctorFinding, Scope, about, manual};
 use crate::pulls::cannot_pull;
 use crate::{offline, suspensions};
 
@@ -201,13 +201,7 @@ impl Facts {
         if cache.reports.iter().all(|it| it.observation.is_none()) {
             return Err("no Target has a report".to_owned());
         }
-        let targets = cache.targets.iter().filter(|target| {
-            cache
-                .reports
-                .get(&target.meta.name)
-                .and_then(|it| it.of_target(target).ok())
-                .is_some_and(&matches)
-        });
+        let targets = cache.targets.iter().filter(|it| self.snapshot.report(it).is_some_and(&matches));
         Ok(targets.map(|it| &it.meta.name).collect())
     }
 }
@@ -227,16 +221,15 @@ fn controller(facts: &Facts) -> Found {
                 "Install the controller in this cluster. If it runs elsewhere, pass --skip controller,memory.",
                 "install",
             );
-            return Ok(Some(DoctorFinding {
-                message: "the cluster has no Deployment of the controller".to_owned(),
-                objects: Vec::new(),
+            return Ok(Some(DoctorFinding::general(
+                "the cluster has no Deployment of the controller",
                 advice,
-            }));
+            )));
         }
         Ok(_) => "no Pod of the controller is available".to_owned(),
         Err(why) => return Err(why.clone()),
     };
-    Ok(Some(DoctorFinding { message, objects: Vec::new(), advice: advice::process() }))
+    Ok(Some(DoctorFinding::general(&message, advice::process())))
 }
 
 fn crds(facts: &Facts) -> Found {
@@ -279,7 +272,7 @@ fn memory(facts: &Facts) -> Found {
                 "the memory limit of the controller is too low for this fleet, which needs {limit}"
             ),
             objects: vec![it.name.to_string()],
-            advice: remedy(
+            advice: Advice::new(
                 "Raise it, also where you install the controller from, and set --input-memory to half of it.",
                 command,
                 "performance",
@@ -293,7 +286,7 @@ fn flux(facts: &Facts) -> Found {
         facts.reporting(|it| it.bootstrap.message.as_deref().is_some_and(|it| it.contains(NO_FLUX)))?;
     Ok(about(targets, "Target", "without Flux 2.6 or newer, where nothing can be installed", |first| {
         let command = format!("flux install --context {}", word(&first.name));
-        remedy(
+        Advice::new(
             "Install or upgrade Flux on each cluster. The command assumes that your kubeconfig context is named like the Target.",
             command,
             "first-cluster",
@@ -304,8 +297,8 @@ fn flux(facts: &Facts) -> Found {
 /// Returns the remedy `fix`, with the command that connects the cluster of `target`. Each of the `flags` begins with a space.
 fn connect(target: &ObjectName, flags: &str, fix: &str, page: &str) -> Advice {
     let (name, context) = (word(&target.to_string()), word(&target.name));
-    remedy(
-        &format!("{fix} The command is for the first Target, and takes its name for the context."),
+    Advice::new(
+        format!("{fix} The command is for the first Target, and takes its name for the context."),
         format!("solar-controller connect {name} --cluster-context {context}{flags}"),
         page,
     )
@@ -349,14 +342,9 @@ fn reports(facts: &Facts) -> Found {
     let (snapshot, cache) = (&facts.snapshot, &facts.snapshot.cache);
     facts.need(&["Target", "TargetReport"])?;
     if cache.targets.is_empty() && snapshot.namespace.is_none() {
-        return Ok(Some(DoctorFinding {
-            message: "there is no Target, so nothing is delivered".to_owned(),
-            objects: Vec::new(),
-            advice: manual(
-                "Connect a cluster, for example with `connect fleet/edge-1 --cluster-context edge-1`.",
-                "clusters#connect-a-cluster",
-            ),
-        }));
+        let fix = "Connect a cluster, for example with `connect fleet/edge-1 --cluster-context edge-1`.";
+        let advice = manual(fix, "clusters#connect-a-cluster");
+        return Ok(Some(DoctorFinding::general("there is no Target, so nothing is delivered", advice)));
     }
     facts.need_targets(&[])?;
     let reporting: BTreeSet<_> = facts.reporting(|_| true).into_iter().flatten().collect();

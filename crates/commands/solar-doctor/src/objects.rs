@@ -28,20 +28,20 @@ pub struct DoctorFinding {
 }
 
 impl DoctorFinding {
+    /// Returns a finding that concerns no single object.
+    pub(crate) fn general(message: &str, advice: Advice) -> Self {
+        Self { message: message.to_owned(), objects: Vec::new(), advice }
+    }
+
     /// Returns the first of its objects, and how many more there are.
     pub fn named(&self) -> String {
         listed(&self.objects, NAMED)
     }
 }
 
-/// Returns advice with a `command`, and a link to a `page` of the manual.
-pub fn remedy(fix: &str, command: String, page: &str) -> Advice {
-    Advice { fix: fix.to_owned(), command, docs: format!("{DOCS}{page}") }
-}
-
 /// A remedy that needs a decision, so that its command shows the manual.
 pub fn manual(fix: &str, page: &str) -> Advice {
-    remedy(fix, format!("{DOCS}{page}"), page)
+    Advice::new(fix, format!("{DOCS}{page}"), page)
 }
 
 /// Returns a finding if there are `objects`. `message` follows their number, and `advice` gets the first one.
@@ -77,7 +77,7 @@ pub fn defaults(cache: &Cache, without: &[ObjectName], scope: Scope<'_>) -> Opti
             word(&first.name),
             word(&first.namespace)
         );
-        remedy(
+        Advice::new(
             "Set spec.defaults to Safe in each, which is a Helm upgrade. For the first one:",
             command,
             "keep-mistakes-small#safe-defaults",

@@ -53,16 +53,9 @@ pub async fn facts(
         return Err(unreachable(url, why));
     }
     // Fails if there is nothing to check, because `doctor` would otherwise exit with 0.
-    let gap = |kind| {
-        Some(
-            source
-                .snapshot()
-                .listing(kind)?
-                .as_ref()
-                .err()
-                .filter(|it| **it != Gap::Undefined)?
-                .describe(kind),
-        )
+    let gap = |kind| match source.snapshot().listing(kind)? {
+        Ok(()) | Err(Gap::Undefined) => None,
+        Err(gap) => Some(gap.describe(kind)),
     };
     if let (Some(why), Some(_)) = (gap("Target"), gap("Release")) {
         return Err(format!("{why}: name a namespace that you may read with --namespace"));

@@ -3,18 +3,16 @@
 use kube::ResourceExt as _;
 use serde_json::Value;
 use solar_api::Target;
-use solar_api::names::SUSPEND_ANNOTATION;
+use solar_api::names::{LAST_APPLIED_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::naming::object::ObjectName;
 
 use crate::objects::{DoctorFinding, about, manual};
 
-/// The manifest that a client-side apply has sent last.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
-
 /// Returns whether `target` is suspended, and no manifest says so.
 pub(crate) fn is_outside_git(target: &Target) -> bool {
     let annotations = target.annotations();
-    let last_applied = annotations.get(LAST_APPLIED).and_then(|it| serde_json::from_str::<Value>(it).ok());
+    let last_applied =
+        annotations.get(LAST_APPLIED_ANNOTATION).and_then(|it| serde_json::from_str::<Value>(it).ok());
     let is_in_manifest =
         last_applied.is_some_and(|it| it["metadata"]["annotations"][SUSPEND_ANNOTATION] == "true");
     // Helm 3 has no server-side apply.
@@ -64,7 +62,8 @@ mod tests {
             ("false", vec![command()], "", false),
         ] {
             let manifest = json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: last_applied } } });
-            let annotations = json!({ SUSPEND_ANNOTATION: value, LAST_APPLIED: manifest.to_string() });
+            let annotations =
+                json!({ SUSPEND_ANNOTATION: value, LAST_APPLIED_ANNOTATION: manifest.to_string() });
             let target = json!({
                 "metadata": { "annotations": annotations, "managedFields": owners },
                 "spec": { "renderRegistryRef": { "name": "charts" } },

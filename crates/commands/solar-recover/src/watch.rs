@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures::StreamExt as _;
 use futures::stream::{BoxStream, SelectAll};
 use kube::core::ApiResource;
-use kube::{Api, Client, ResourceExt as _};
+use kube::{Client, ResourceExt as _};
 use solar_api::names::REPLACED_ANNOTATION;
 use solar_api::{RenderArtifact, Target, TargetReport};
 use solar_core::charts::layout;
 use solar_core::naming::object::ObjectName;
 use solar_core::target_report::CachedReport;
-use solar_fleet::{Raw, Update, patient_updates};
+use solar_fleet::{Raw, Update, dynamic_api, patient_updates, set_entry};
 
 use crate::facts::SeenTarget;
 
@@ -51,11 +51,7 @@ impl Fleet {
             (Kind::RenderArtifact, ApiResource::erase::<RenderArtifact>(&())),
         ];
         let watch = |(kind, resource): &(Kind, ApiResource)| {
-            let api = match namespace {
-                Some(namespace) => Api::namespaced_with(client.clone(), namespace, resource),
-                None => Api::all_with(client.clone(), resource),
-            };
-            let kind = *kind;
+            let (api, kind) = (dynamic_api(client.clone(), namespace, resource), *kind);
             patient_updates(api, None).map(move |it| (kind, it)).boxed()
         };
         let mut fleet = Self {
@@ -124,16 +120,12 @@ impl Fleet {
         match kind {
             Kind::Target => {
                 let target = raw.map(|it| it.parse::<Target>().map(SeenTarget::from).map_err(|it| it.cause));
-                match target.filter(|it| !it.as_ref().is_ok_and(|it| it.cached.meta.terminating)) {
-                    Some(target) => self.targets.insert(name.clone(), target),
-                    None => self.targets.remove(&name),
-                };
+                let target = target.filter(|it| !it.as_ref().is_ok_and(|it| it.cached.meta.terminating));
+                set_entry(&mut self.targets, name.clone(), target);
             }
             Kind::TargetReport => {
-                match raw.and_then(|it| it.parse::<TargetReport>().ok()) {
-                    Some(report) => self.reports.insert(name.clone(), CachedReport::from(&report)),
-                    None => self.reports.remove(&name),
-                };
+                let report = raw.and_then(|it| it.parse::<TargetReport>().ok());
+                set_entry(&mut self.reports, name.clone(), report.as_ref().map(CachedReport::from));
             }
             Kind::RenderArtifact => {
                 let artifact = raw.and_then(|it| it.parse::<RenderArtifact>().ok());

@@ -1,23 +1,18 @@
 //! The recent changes of a fleet, from its revisions and events. Nothing else stores them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Debug;
 
 use jiff::Timestamp;
-use k8s_openapi::NamespaceResourceScope;
 use k8s_openapi::api::events::v1::Event;
 use kube::api::ListParams;
-use kube::{Api, Client, Resource, ResourceExt as _};
+use kube::{Api, Client, ResourceExt as _};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use solar_api::ReleaseRevision;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
 use solar_core::rollout::{change_cause, id_in, source};
 
-use crate::Problem;
-
-/// Objects per page of a list.
-const PAGE: u32 = 500;
+use crate::source::PAGE;
+use crate::{Namespaced, Problem, list_pages};
 
 /// Something that has happened to one or more objects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -84,24 +79,17 @@ impl Activity {
 }
 
 /// Returns the entries for the objects with these `fields`. Only one page of whole objects is in memory.
-async fn list<K>(
+async fn list<K: Namespaced>(
     client: &Client,
     namespace: Option<&str>,
     fields: &str,
     entry: fn(&K) -> Option<Entry>,
-) -> Result<Vec<Entry>, Problem>
-where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
-{
+) -> Result<Vec<Entry>, Problem> {
     let api: Api<K> =
         namespace.map_or_else(|| Api::all(client.clone()), |it| Api::namespaced(client.clone(), it));
-    let (mut params, mut entries) = (ListParams::default().limit(PAGE).fields(fields), Vec::new());
-    loop {
-        let page = api.list(&params).await?;
-        entries.extend(page.items.iter().filter_map(entry));
-        let Some(token) = page.metadata.continue_.filter(|it| !it.is_empty()) else { return Ok(entries) };
-        params = params.continue_token(&token);
-    }
+    let (params, mut entries) = (ListParams::default().limit(PAGE).fields(fields), Vec::new());
+    list_pages(&api, params, |object| entries.extend(entry(&object))).await?;
+    Ok(entries)
 }
 
 fn of_revision(revision: &ReleaseRevision) -> Option<Entry> {

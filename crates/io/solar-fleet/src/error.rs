@@ -169,6 +169,11 @@ pub fn cause(error: &kube::Error) -> String {
     }
 }
 
+/// Returns the innermost error, such as "Connection refused".
+pub fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
+    error.source().map_or_else(|| error.to_string(), root_cause)
+}
+
 /// Returns the error with its sources, without repetitions.
 pub fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();

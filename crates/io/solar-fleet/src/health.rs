@@ -81,11 +81,11 @@ pub(crate) fn expiring_tokens(cache: &Cache, now: Timestamp) -> Option<Notice> {
     Some(Notice {
         subject: format!("Target {target}"),
         message: format!("The agent's token is only valid until {expires}, and was not renewed{others}"),
-        advice: Advice {
-            fix: "Run `solar-controller connect` for the cluster again.".to_owned(),
-            command: format!("solar-controller trace target/{target}"),
-            docs: "solar-controller docs troubleshoot#a-token-expires".to_owned(),
-        },
+        advice: Advice::new(
+            "Run `solar-controller connect` for the cluster again.",
+            format!("solar-controller trace target/{target}"),
+            "troubleshoot#a-token-expires",
+        ),
     })
 }
 

@@ -1,5 +1,7 @@
 //! The kinds that commands read, and how a snapshot stores each.
 
+use std::collections::BTreeMap;
+
 use kube::core::ApiResource;
 use solar_api as api;
 use solar_core::naming::object::ObjectName;
@@ -59,9 +61,6 @@ impl Kind {
     }
 }
 
-/// The kinds that decide what each Target installs, and how far it has come.
-pub const DELIVERIES: &[&str] = solar_explain::DELIVERIES;
-
 /// Returns the name of `kind` in addresses and roles, such as `releases`.
 pub fn plural(kind: &str) -> String {
     Kind::named(kind).resource.plural
@@ -84,10 +83,8 @@ fn put<K: Namespaced, R: HasTable>(
     raw: Option<&Raw>,
     cached: impl Fn(&K) -> R,
 ) -> Option<K> {
-    match raw.and_then(|raw| raw.meta.deletion_timestamp.as_ref()) {
-        Some(since) => to.deleted.insert(Object::new(R::KIND, name), since.0),
-        None => to.deleted.remove(&Object::new(R::KIND, name)),
-    };
+    let deleted = raw.and_then(|raw| raw.meta.deletion_timestamp.as_ref());
+    set_entry(&mut to.deleted, Object::new(R::KIND, name), deleted.map(|since| since.0));
     to.cache.unreadable.remove(R::KIND, name);
     let parsed = raw.map(Raw::parse::<K>);
     let object = parsed.and_then(|it| it.map_err(|why| to.cache.unreadable.insert(R::KIND, *why)).ok());
@@ -95,10 +92,8 @@ fn put<K: Namespaced, R: HasTable>(
     to.status_written_at = to.status_written_at.max(written);
     if ["Target", "Release"].contains(&R::KIND) {
         let annotations = object.as_ref().and_then(|it| kube::Resource::meta(it).annotations.as_ref());
-        match annotations.map(Link::all).filter(|it| !it.is_empty()) {
-            Some(links) => to.links.insert(Object::new(R::KIND, name), links),
-            None => to.links.remove(&Object::new(R::KIND, name)),
-        };
+        let links = annotations.map(Link::all).filter(|it| !it.is_empty());
+        set_entry(&mut to.links, Object::new(R::KIND, name), links);
     }
     match &object {
         Some(object) => to.cache.insert(cached(object)),
@@ -111,18 +106,10 @@ fn put_target(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
     let target = put(to, name, raw, |it: &api::Target| targets::CachedTarget::from(it));
     let unreadable = || to.cache.unreadable.get("Target", name).map(|it| State::from(&**it));
     let state = target.as_ref().map(State::from).or_else(unreadable);
-    match state
-        .as_ref()
-        .zip(target.and_then(|it| it.status))
-        .and_then(|(state, status)| Shown::of(state, &status))
-    {
-        Some(shown) => to.shown.insert(name.clone(), shown),
-        None => to.shown.remove(name),
-    };
-    match state {
-        Some(state) => to.states.insert(name.clone(), state),
-        None => to.states.remove(name),
-    };
+    let status = target.and_then(|it| it.status);
+    let shown = state.as_ref().zip(status).and_then(|(state, status)| Shown::of(state, &status));
+    set_entry(&mut to.shown, name.clone(), shown);
+    set_entry(&mut to.states, name.clone(), state);
 }
 
 /// Keeps all messages. The controller only needs those of a few problems.
@@ -136,4 +123,12 @@ fn put_report(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
         }
         cached
     });
+}
+
+/// Stores `value` under `key`, or removes the entry if there is none.
+pub fn set_entry<K: Ord, V>(map: &mut BTreeMap<K, V>, key: K, value: Option<V>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
 }

@@ -5,7 +5,6 @@
 
 pub mod activity;
 mod authors;
-mod deliveries;
 mod error;
 mod health;
 mod kinds;
@@ -17,12 +16,12 @@ mod views;
 mod watches;
 
 pub use authors::Authors;
-pub use deliveries::deliveries;
-pub use error::{ApiError, NotLeading, Problem, cause, chain};
+pub use error::{ApiError, NotLeading, Problem, cause, chain, root_cause};
 pub use health::{LEASE, outdated_crds, outdated_in_openapi, wrong_clock};
-pub use kinds::{DELIVERIES, forget, plural, store};
+pub use kinds::{forget, plural, set_entry, store};
 pub use namespaced::{Namespaced, kind_name};
 pub use seen::{Raw, Seen, Whole};
-pub use source::Source;
+pub use solar_explain::DELIVERIES;
+pub use source::{Source, dynamic_api, list_pages};
 pub use updates::{Update, patient_updates};
 pub use watches::Watches;

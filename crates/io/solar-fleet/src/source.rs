@@ -1,12 +1,15 @@
 //! Lists, watches and gets.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 
 use futures::StreamExt as _;
 use futures::future::join_all;
 use kube::api::ListParams;
-use kube::{Api, Client};
+use kube::core::{ApiResource, DynamicResourceScope};
+use kube::{Api, Client, Resource};
+use serde::de::DeserializeOwned;
 use solar_core::naming::object::ObjectName;
 use solar_explain::{Gap, Object, Query, Snapshot};
 
@@ -125,6 +128,7 @@ impl Source {
     /// Sends `query`, and stores its result as the answer to each query in `answered`.
     async fn read(&self, query: &Query, answered: &[Query], each: &impl Fn(&'static str, &Raw)) {
         let kind = Kind::named(query.kind);
+        let api = dynamic_api(self.client.clone(), query.namespace.as_deref(), &kind.resource);
         let mut unseen = self.known(query);
         let found = |object: &Raw| {
             let name = object.name();
@@ -132,7 +136,7 @@ impl Source {
             self.change(|snapshot| self.put(snapshot, &kind, &name, Some(object)));
             unseen.remove(&name);
         };
-        let result = request(&self.api(&kind, query), query, found).await;
+        let result = request(&api, query, found).await;
         for query in answered {
             self.finish(query, std::mem::take(&mut unseen), result.clone());
         }
@@ -146,7 +150,8 @@ impl Source {
 
     async fn follow(&self, query: Query) {
         let (kind, mut unseen) = (Kind::named(query.kind), BTreeSet::new());
-        let mut updates = updates(self.api(&kind, &query), None);
+        let mut updates =
+            updates(dynamic_api(self.client.clone(), query.namespace.as_deref(), &kind.resource), None);
         while let Some(update) = updates.next().await {
             match update {
                 Update::Listing => unseen = self.known(&query),
@@ -157,13 +162,6 @@ impl Source {
                 Update::Listed => self.finish(&query, std::mem::take(&mut unseen), Ok(())),
                 Update::Failed { gap, .. } => self.finish(&query, self.known(&query), Err(gap)),
             }
-        }
-    }
-
-    fn api(&self, kind: &Kind, query: &Query) -> Api<Raw> {
-        match &query.namespace {
-            Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, &kind.resource),
-            None => Api::all_with(self.client.clone(), &kind.resource),
         }
     }
 
@@ -213,12 +211,32 @@ async fn request(api: &Api<Raw>, query: &Query, mut found: impl FnMut(&Raw)) -> 
             result => result.map(|object| found(&object)).map_err(gap),
         };
     }
-    let mut params = ListParams::default().limit(PAGE).fields(&query.fields);
+    let params = ListParams::default().limit(PAGE).fields(&query.fields);
+    list_pages(api, params, |object| found(&object)).await.map_err(gap)
+}
+
+/// Passes each object of a list to `found`. Only one page is in memory.
+pub async fn list_pages<K: Clone + Debug + DeserializeOwned>(
+    api: &Api<K>,
+    mut params: ListParams,
+    mut found: impl FnMut(K),
+) -> kube::Result<()> {
     loop {
-        let page = api.list(&params).await.map_err(gap)?;
-        page.items.iter().for_each(&mut found);
+        let page = api.list(&params).await?;
+        page.items.into_iter().for_each(&mut found);
         let Some(token) = page.metadata.continue_.filter(|token| !token.is_empty()) else { return Ok(()) };
         params = params.continue_token(&token);
+    }
+}
+
+/// Returns the API for a kind in one namespace, or else in all.
+pub fn dynamic_api<K>(client: Client, namespace: Option<&str>, resource: &ApiResource) -> Api<K>
+where
+    K: Resource<Scope = DynamicResourceScope, DynamicType = ApiResource>,
+{
+    match namespace {
+        Some(namespace) => Api::namespaced_with(client, namespace, resource),
+        None => Api::all_with(client, resource),
     }
 }
 

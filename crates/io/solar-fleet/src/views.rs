@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, PoisonError, Weak};
 
 use jiff::Timestamp;
-use solar_core::naming::object::ObjectName;
 use solar_explain::{Object, Query, Scope, Snapshot};
 
-use crate::Source;
 use crate::health::{expiring_tokens, is_about_token};
+use crate::source::known;
+use crate::{Source, set_entry};
 
 /// The views of a source, and what is needed to find the scope of a reader.
 #[derive(Default)]
@@ -71,9 +71,8 @@ impl Source {
         view.change(|to| {
             to.scope = Some(scope.clone());
             for kind in kinds {
-                let names = from.cache.table(kind).into_iter().flat_map(|table| table.names());
-                let is_allowed = |name: &&ObjectName| scope.allows(kind, Some(&name.namespace));
-                for name in names.chain(from.cache.unreadable.names(kind)).filter(is_allowed) {
+                let names = known(&from, &Query::all(kind, None));
+                for name in names.iter().filter(|name| scope.allows(kind, Some(&name.namespace))) {
                     mirror(&from, to, &Object::new(kind, name));
                 }
             }
@@ -105,10 +104,7 @@ fn mirror(from: &Snapshot, to: &mut Snapshot, object: &Object) {
 }
 
 fn mirror_entry<K: Ord + Clone, V: Clone>(from: &BTreeMap<K, V>, to: &mut BTreeMap<K, V>, key: &K) {
-    match from.get(key) {
-        Some(value) => to.insert(key.clone(), value.clone()),
-        None => to.remove(key),
-    };
+    set_entry(to, key.clone(), from.get(key).cloned());
 }
 
 fn copy_facts(from: &Snapshot, to: &mut Snapshot, now: Option<Timestamp>) {

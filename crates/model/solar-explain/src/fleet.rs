@@ -17,8 +17,7 @@ use solar_core::targets;
 use crate::advice::Advice;
 use crate::cause::Explanation;
 use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
-// Users of `solar-fleet` name it by this path.
-pub use crate::phase::Phase;
+use crate::phase::Phase;
 use crate::triage::Severity;
 
 /// How long a running controller may need to notice a change, or to renew its Lease.

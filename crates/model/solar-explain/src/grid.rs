@@ -161,8 +161,7 @@ impl<'s> Grid<'s> {
     fn unbound_cell(&self, target: &CachedTarget, release: &ObjectName, reason: HoldReason) -> Cell {
         let entry = rollout::installed(&self.snapshot.cache, release, &target.meta.name);
         let name = entry.map(|it| &*it.name).or_else(|| self.columns.get(release)?.unique_name.as_deref());
-        let report =
-            self.snapshot.cache.reports.get(&target.meta.name).and_then(|it| it.of_target(target).ok());
+        let report = self.snapshot.report(target);
         let chart = report.and_then(|it| it.releases.iter().find(|chart| Some(&*chart.name) == name));
         let (phase, cause) = match reason {
             HoldReason::Leaving => (Phase::Updating, "Being removed"),
@@ -199,7 +198,7 @@ impl<'s> Grid<'s> {
         delivery: Option<&Delivery>,
     ) -> Option<Box<str>> {
         let (cache, name) = (&self.snapshot.cache, &target.meta.name);
-        let report = cache.reports.get(name)?.of_target(target).ok()?;
+        let report = self.snapshot.report(target)?;
         let commit = Origins { cache, target: name, report }.name(chart, delivery);
         let given = || Some(format!("given {}", self.given_commit(release, delivery?)?));
         Some(label(chart.version.as_deref()?, commit.or_else(given).as_deref()).into())
@@ -217,8 +216,7 @@ impl<'s> Grid<'s> {
 
     fn cell(&self, target: &CachedTarget, delivery: &Delivery) -> Cell {
         let column = self.columns.get(&delivery.release);
-        let report =
-            self.snapshot.cache.reports.get(&target.meta.name).and_then(|it| it.of_target(target).ok());
+        let report = self.snapshot.report(target);
         let is_own = |chart: &&Chart| column.is_some_and(|it| it.unique_name.as_deref() == Some(&chart.name));
         let is_refused = matches!(delivery.state, State::Refused(_));
         let chart = report.filter(|_| !is_refused).and_then(|report| report.releases.iter().find(is_own));

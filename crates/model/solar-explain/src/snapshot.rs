@@ -13,7 +13,7 @@ use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
 use solar_core::store::cache::Cache;
 use solar_core::store::table::IndexKey;
-use solar_core::target_report::{Health, Observation};
+use solar_core::target_report::{Chart, Health, Observation};
 use solar_core::targets::{self, CachedTarget};
 
 use crate::advice::Advice;
@@ -45,13 +45,17 @@ pub const OBSTACLES: [&str; 6] =
 static HIDDEN: LazyLock<Result<(), Gap>> =
     LazyLock::new(|| Err(Gap::Forbidden("you may not list this kind in that namespace".to_owned())));
 
+fn charts_in<'a>(
+    reports: impl Iterator<Item = (&'a ObjectName, &'a Observation)>,
+) -> impl Iterator<Item = (&'a ObjectName, &'a Chart)> {
+    reports.flat_map(|(target, report)| report.releases.iter().map(move |chart| (target, chart)))
+}
+
 fn unchecked_in<'a>(
     reports: impl Iterator<Item = (&'a ObjectName, &'a Observation)>,
     unique_name: Option<&str>,
 ) -> Vec<String> {
-    let charts =
-        reports.flat_map(|(target, report)| report.releases.iter().map(move |chart| (target, chart)));
-    let charts = charts.filter(|(_, it)| unique_name.is_none_or(|name| *it.name == *name));
+    let charts = charts_in(reports).filter(|(_, it)| unique_name.is_none_or(|name| *it.name == *name));
     charts
         .filter_map(|(target, it)| Some(format!("{} on {target}: {}", it.name, it.unchecked.as_ref()?)))
         .collect()
@@ -203,8 +207,8 @@ impl Snapshot {
 
     /// Returns whether `object` is known not to exist.
     pub fn is_missing(&self, object: &Object) -> bool {
-        self.cache.table(object.kind).is_some_and(|table| table.get(&object.name).is_none())
-            && self.cache.unreadable.get(object.kind, &object.name).is_none()
+        self.cache.table(object.kind).is_some()
+            && !self.has(object)
             && self.ask(Query::one(object)) == Some(&Ok(()))
     }
 
@@ -282,19 +286,25 @@ impl Snapshot {
         holds.iter().any(|(_, reason)| reason.awaits_confirmation())
     }
 
+    /// Returns the last report of `target`, unless it is about another Target.
+    pub fn report(&self, target: &CachedTarget) -> Option<&Observation> {
+        self.cache.reports.get(&target.meta.name)?.of_target(target).ok()
+    }
+
     /// Returns whether the report of `target` has a release without its health.
     pub fn lacks_health(&self, target: &ObjectName) -> bool {
         let report = self.cache.reports.get(target).and_then(|report| report.observation.as_ref());
         report.is_some_and(|report| report.releases.iter().any(|chart| chart.health == Health::Unreported))
     }
 
+    /// Returns the last report of each Target.
+    fn reports(&self) -> impl Iterator<Item = (&ObjectName, &Observation)> {
+        self.cache.reports.iter().filter_map(|it| Some((&it.meta.name, it.observation.as_ref()?)))
+    }
+
     /// Returns the number of Targets whose reporters may not read Pods.
     pub fn without_pods(&self) -> usize {
-        self.cache
-            .reports
-            .iter()
-            .filter(|it| it.observation.as_ref().is_some_and(|it| it.without_pods))
-            .count()
+        self.reports().filter(|(_, it)| it.without_pods).count()
     }
 
     /// Like [`Self::without_pods`], for the Targets that are bound to `release`. It asks for the objects that it needs.
@@ -315,9 +325,7 @@ impl Snapshot {
 
     /// Returns what the health of each workload leaves out, as `UNIQUENAME on NAMESPACE/TARGET: WHAT`.
     pub fn unchecked(&self) -> Vec<String> {
-        let reports =
-            self.cache.reports.iter().filter_map(|it| Some((&it.meta.name, it.observation.as_ref()?)));
-        unchecked_in(reports, None)
+        unchecked_in(self.reports(), None)
     }
 
     /// Like [`Self::unchecked`], for the workloads of `release`, which has `unique_name`.
@@ -327,21 +335,14 @@ impl Snapshot {
 
     /// Returns each workload whose objects others have changed, as `UNIQUENAME on NAMESPACE/TARGET`.
     pub fn drifted(&self) -> Vec<String> {
-        let reports =
-            self.cache.reports.iter().filter_map(|it| Some((&it.meta.name, it.observation.as_ref()?)));
-        let charts =
-            reports.flat_map(|(target, report)| report.releases.iter().map(move |chart| (target, chart)));
-        charts
-            .filter(|(_, it)| it.has_drifted)
-            .map(|(target, it)| format!("{} on {target}", it.name))
-            .collect()
+        let drifted = charts_in(self.reports()).filter(|(_, it)| it.has_drifted);
+        drifted.map(|(target, it)| format!("{} on {target}", it.name)).collect()
     }
 
     /// Returns a delivery for each Release that is bound to `target`. Without all kinds in [`DELIVERIES`], or without other
     /// namespaces, they follow from the statuses.
     pub fn deliveries(&self, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
-        let has_all_kinds = DELIVERIES.iter().all(|kind| self.listing(kind) == Some(&Ok(())));
-        if has_all_kinds && self.namespace.is_none() && self.scope.is_none() {
+        if crate::standing::sees_all(self) {
             targets::deliveries(&self.cache, target, now)
         } else {
             // The controller's decisions depend on objects that this view lacks, so repeating them could give other results.

@@ -8,7 +8,7 @@ use serde::Serialize;
 use solar_api::WorkloadCounts;
 use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
-use solar_core::reporting::wording::grouped;
+use solar_core::reporting::wording::listed_grouped;
 use solar_explain::grid::{Cell, Grid};
 use solar_explain::{DELIVERIES, Gap, Object, Snapshot, escape, names};
 use solar_fleet::Source;
@@ -148,12 +148,7 @@ fn notes<'a>(messages: impl Iterator<Item = (&'a ObjectName, String)>) -> String
     let mut groups = Vec::from_iter(groups);
     groups.sort_by_key(|(_, (first, _))| *first);
     let note = |(message, (_, names)): &(String, (usize, Vec<&ObjectName>))| {
-        let named = names.iter().take(NAMED).map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        let more = match names.len().saturating_sub(NAMED) {
-            0 => String::new(),
-            more => format!(" and {} more", grouped(more)),
-        };
-        format!("\n{}{more}:\n  {}\n", escape::line(&named), escape::line(message))
+        format!("\n{}:\n  {}\n", escape::line(&listed_grouped(names, NAMED)), escape::line(message))
     };
     groups.iter().map(note).collect()
 }

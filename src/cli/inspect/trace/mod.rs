@@ -4,8 +4,6 @@ mod print;
 #[cfg(test)]
 mod tests;
 
-use std::fmt::Write as _;
-
 use clap::Args;
 use kube::Client;
 use solar_cluster::Connection;
@@ -137,27 +135,15 @@ pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -
         None => release_or_target(client, url, &name).await?,
     };
     let source = Source::new(client.clone(), Some(&object.name.namespace));
-    let show =
-        |((tree, advice), warnings): &((Tree, Option<Advice>), Vec<String>), terminal: Terminal| match args
-            .output
-        {
-            Output::Text => {
-                warnings.iter().fold(
-                    print::text(tree, advice.as_ref(), terminal, clock.wall()),
-                    |mut text, warning| {
-                        // Writing to a String does not fail.
-                        let _ = writeln!(
-                            text,
-                            "{} {}",
-                            terminal.paint(Color::Bad, "Warning:"),
-                            escape::line(warning)
-                        );
-                        text
-                    },
-                )
-            }
-            Output::Json => print::json(tree, advice.as_ref(), warnings),
-        };
+    let show = |((tree, advice), warnings): &((Tree, Option<Advice>), Vec<String>), terminal: Terminal| {
+        if args.output == Output::Json {
+            return print::json(tree, advice.as_ref(), warnings);
+        }
+        let mut text = print::text(tree, advice.as_ref(), terminal, clock.wall());
+        let word = terminal.paint(Color::Bad, "Warning:");
+        text.extend(warnings.iter().map(|it| format!("{word} {}\n", escape::line(it))));
+        text
+    };
     let trace = |snapshot: &solar_explain::Snapshot| {
         snapshot.tree(&object, args.all).map(|tree| {
             let advice = tree.explanation.as_ref().map(|it| advice::in_cache(&snapshot.cache, it));

@@ -110,12 +110,7 @@ fn authorities(path: &Path) -> Result<Vec<reqwest::Certificate>, String> {
 
 /// Returns the innermost cause, without the address.
 fn cause(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let mut inner: &dyn Error = &error;
-    while let Some(source) = inner.source() {
-        inner = source;
-    }
-    inner.to_string()
+    solar_fleet::root_cause(&error.without_url())
 }
 
 impl Prometheus {

@@ -117,60 +117,50 @@ impl<'a> Export<'a> {
             platforms: self.options.platform,
             doubts: &self.doubts,
         };
-        pack(&self.options, &search, delivery, &self.base, clock).await
-    }
-}
-
-async fn pack(
-    options: &Options<'_>,
-    search: &Search<'_>,
-    delivery: &Delivery,
-    base: &Inventory,
-    clock: fn() -> Timestamp,
-) -> Result<Written, String> {
-    let (name, doubts) = (&delivery.target, search.doubts);
-    let found = search.find_all(delivery).await?;
-    let (owners, entries): (Vec<&Wanted>, _) = wanted::entries(&found).into_iter().unzip();
-    let inventory = Inventory::new(entries, |digest| Ok(search.source.manifest(digest)));
-    let inventory = inventory.map_err(|error| format!("cannot export Target {name}: {error}"))?;
-    if let Some(position) = beside_bootstrap(inventory.entries()) {
-        return Err(format!(
-            "{} is in the repository of the bootstrap chart, where its tag could decide what the site runs. \
+        let (name, options, base, doubts) = (&delivery.target, &self.options, &self.base, &self.doubts);
+        let found = search.find_all(delivery).await?;
+        let (owners, entries): (Vec<&Wanted>, _) = wanted::entries(&found).into_iter().unzip();
+        let inventory = Inventory::new(entries, |digest| Ok(search.source.manifest(digest)));
+        let inventory = inventory.map_err(|error| format!("cannot export Target {name}: {error}"))?;
+        if let Some(position) = beside_bootstrap(inventory.entries()) {
+            return Err(format!(
+                "{} is in the repository of the bootstrap chart, where its tag could decide what the site runs. \
              Remove it or, if it is an image, use --skip-image",
-            owners[position]
-        ));
-    }
-    for entry in inventory.with_foreign_layers() {
-        doubts.raise(&format!(
+                owners[position]
+            ));
+        }
+        for entry in inventory.with_foreign_layers() {
+            doubts.raise(&format!(
             "the image {} has a foreign layer, as Windows images do. That stays at its URL, and many registries then refuse \
              the whole import: select the site's platforms with --platform, or let its registry accept such layers. If the image \
              is signed or pinned, pin the digest of one platform in the values",
             entry.address
         ));
-    }
-    let label = Label::of(&inventory).ok_or_else(|| format!("Target {name} has no bootstrap chart"))?;
-    let created = Some(clock());
-    let needed_by = needed_by(delivery, &found);
-    let label =
-        Label { needed_by, target: name.to_string(), mirror: delivery.mirror.clone(), created, ..label };
-    if let Some((path, earlier)) = options.since.zip(Label::of(base)) {
-        let path = path.display().to_string();
-        for doubt in
-            [since::compare(&path, &earlier, &label)?, since::new_hosts(&path, base, &inventory)].concat()
-        {
-            doubts.raise(&doubt);
         }
-    }
-    if options.strict {
-        doubts.refuse_any()?;
-    }
-    let inventory = inventory.with_annotations(label.annotations());
-    let bytes = file::write(options.output, search.source, &owners, &inventory, base).await?;
+        let label = Label::of(&inventory).ok_or_else(|| format!("Target {name} has no bootstrap chart"))?;
+        let created = Some(clock());
+        let needed_by = needed_by(delivery, &found);
+        let label =
+            Label { needed_by, target: name.to_string(), mirror: delivery.mirror.clone(), created, ..label };
+        if let Some((path, earlier)) = options.since.zip(Label::of(base)) {
+            let path = path.display().to_string();
+            for doubt in
+                [since::compare(&path, &earlier, &label)?, since::new_hosts(&path, base, &inventory)].concat()
+            {
+                doubts.raise(&doubt);
+            }
+        }
+        if options.strict {
+            doubts.refuse_any()?;
+        }
+        let inventory = inventory.with_annotations(label.annotations());
+        let bytes = file::write(options.output, search.source, &owners, &inventory, base).await?;
 
-    let artifacts = owners.iter().zip(inventory.entries());
-    let artifacts =
-        artifacts.map(|(it, entry)| [it.owner.clone(), it.role.to_string(), entry.address.to_string()]);
-    Ok(Written { artifacts: artifacts.collect(), bytes })
+        let artifacts = owners.iter().zip(inventory.entries());
+        let artifacts =
+            artifacts.map(|(it, entry)| [it.owner.clone(), it.role.to_string(), entry.address.to_string()]);
+        Ok(Written { artifacts: artifacts.collect(), bytes })
+    }
 }
 
 /// Returns why each manifest is exported.

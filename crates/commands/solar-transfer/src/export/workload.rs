@@ -5,7 +5,7 @@ use serde_json::Value;
 use solar_api::JsonObject;
 use solar_api::names::{IMAGES_ANNOTATION, SKIP_IMAGES_ANNOTATION};
 use solar_core::access::host;
-use solar_core::naming::identity::{self, Identity};
+use solar_core::naming::identity::{self, FLUX_NAMESPACE, Identity};
 use solar_render::WorkloadContent;
 use solar_review::helm::{Installation, OLDEST_KUBERNETES, Rendered};
 use solar_review::patches;
@@ -14,9 +14,6 @@ use super::delivery::Workload;
 use super::find::Search;
 use super::images::{self, Mentions, Need};
 use super::wanted::{Role, Wanted};
-
-/// Where a workload without a namespace is installed, unless Flux has another namespace.
-const FLUX_NAMESPACE: &str = "flux-system";
 
 /// What a workload needs.
 #[derive(Default)]

@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use oci_registry::{
-    Blob, Contents, Endpoint, MANIFEST_MEDIA_TYPE, OciError, Parts, Reference, check_repository,
-};
+use oci_registry::{Blob, Contents, Endpoint, MANIFEST_MEDIA_TYPE, Parts, Reference, check_repository};
 use serde_json::json;
 use solar_core::access::hostname::{Hostname, is_within};
 use solar_core::charts::layout;
@@ -46,8 +44,12 @@ impl Site {
     /// Returns the bootstrap versions at `path`. Flux installs the highest.
     pub(super) async fn versions(&self, path: &str) -> Result<BTreeSet<i64>, String> {
         let (endpoint, repository) = self.locate(path)?;
-        let tags =
-            self.registries.client.tags(&endpoint, &repository).await.map_err(|it| self.explain(&it))?;
+        let tags = self
+            .registries
+            .client
+            .tags(&endpoint, &repository)
+            .await
+            .map_err(|it| self.registries.explain(&it))?;
         Ok(tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).collect())
     }
 
@@ -56,10 +58,10 @@ impl Site {
         let (endpoint, _) = self.locate(RECORDS)?;
         let catalog = match self.registries.client.catalog(&endpoint).await {
             Err(error) if error.is_refusal() => return Ok(None),
-            catalog => catalog.map_err(|it| self.explain(&it))?,
+            catalog => catalog.map_err(|it| self.registries.explain(&it))?,
         };
         if let Some(error) = &catalog.error {
-            return Err(self.explain(error));
+            return Err(self.registries.explain(error));
         }
         let (prefix, mut served) = (&*self.hostname.path, BTreeMap::new());
         for repository in catalog.repositories.iter().filter(|it| is_within(it, prefix)) {
@@ -78,17 +80,19 @@ impl Site {
         let (client, (endpoint, repository)) = (&self.registries.client, self.locate(RECORDS)?);
         let tags = match client.tags(&endpoint, &repository).await {
             Err(error) if error.is_refusal() => return Ok(None),
-            tags => tags.map_err(|it| self.explain(&it))?,
+            tags => tags.map_err(|it| self.registries.explain(&it))?,
         };
         let mut records = Vec::new();
         for tag in tags {
             let manifest = client.manifest(&endpoint, &repository, &Reference::tag(&tag)).await;
-            let parts = manifest.map_err(|it| self.explain(&it))?.and_then(|it| Contents::parse(&it.bytes));
+            let parts = manifest
+                .map_err(|it| self.registries.explain(&it))?
+                .and_then(|it| Contents::parse(&it.bytes));
             let text = match parts {
                 Some(Contents { parts: Parts::Image { config, .. }, .. }) => client
                     .blob(&endpoint, &repository, &config.digest, MAX_RECORD)
                     .await
-                    .map_err(|it| self.explain(&it))?,
+                    .map_err(|it| self.registries.explain(&it))?,
                 _ => None,
             };
             records.push(text.and_then(|it| serde_json::from_slice(&it).ok()).ok_or(tag));
@@ -117,14 +121,10 @@ impl Site {
         let (tag, blobs) = (Reference::tag(sha256_hex(record.chart_path.as_bytes())), [&config, &layer]);
         let pushed =
             self.registries.client.push_manifest(&endpoint, &repository, &tag, &manifest, &blobs).await;
-        pushed.map(drop).map_err(|it| self.explain(&it))
+        pushed.map(drop).map_err(|it| self.registries.explain(&it))
     }
 
     pub(super) fn records_address(&self) -> String {
         format!("{}/{RECORDS}", self.hostname)
-    }
-
-    fn explain(&self, error: &OciError) -> String {
-        self.registries.explain(error)
     }
 }

@@ -45,7 +45,8 @@ pub struct Advice {
 }
 
 impl Advice {
-    fn new(fix: impl Into<String>, command: impl Into<String>, page: &str) -> Self {
+    /// Returns advice with a link to a `page` of the manual.
+    pub fn new(fix: impl Into<String>, command: impl Into<String>, page: &str) -> Self {
         Self { fix: fix.into(), command: command.into(), docs: format!("{DOCS}{page}") }
     }
 }
@@ -168,12 +169,12 @@ pub fn of(explanation: &Explanation) -> Advice {
         ),
         (Cause::InUse, _) => (
             "It is being deleted, and works until its users are gone. If that was a mistake, create a copy with another name, and let them refer to it. If it waits for a Target to see what it keeps, resume or repair that Target.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             "controller#finalizers",
         ),
         (Cause::Quota(quota), _) => (
             "Raise the quota, or delete objects that count against it. Everything continues by itself.",
-            describe("resourcequota", quota),
+            kubectl("describe", "resourcequota", quota),
             "troubleshoot#a-quota",
         ),
         (Cause::Finalizer(_), _) => (
@@ -183,7 +184,7 @@ pub fn of(explanation: &Explanation) -> Advice {
         ),
         (Cause::StatusNotWritten(_), _) => (
             "Let the controller write the status: correct its role, or the webhook or policy that the message names.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             "troubleshoot#a-status-cannot-be-written",
         ),
         (Cause::ClusterFails, installed::UNHEALTHY) => return unhealthy(name),
@@ -244,12 +245,12 @@ pub fn of(explanation: &Explanation) -> Advice {
         }
         (_, releases_rendered::HELD_BACK) => (
             "Correct the Release, or revert its last change. Its workloads stay as they are.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             "applications#what-an-edit-does",
         ),
         (_, removing::AWAITING_CONFIRMATION) => (
             "Check the cluster, and then confirm the removal with the command in the cause.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             page,
         ),
         (
@@ -260,30 +261,33 @@ pub fn of(explanation: &Explanation) -> Advice {
             | deliverable::REMOVAL_UNCONFIRMED,
         ) => (
             "To keep the workload, revert the change that removes it. If it should go, run `solar-controller confirm-removal` for the Release.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         (_, removing::KEEP_NOT_APPLIED) => (
             "Put the Release back on the Target, and take it off once it is installed. If its objects may go, run `solar-controller confirm-removal` for the Release.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         (_, deliverable::AWAITING_CHECK | deliverable::CHECK_FAILED) => return rollout(name, reason),
         _ if type_ == rolled_out::TYPE => return rollout(name, reason),
         _ if type_ == render_task::JOB_FAILED => (
             "Correct the cause. Unless its input is wrong, the chart is tried again, or at once with the command.",
-            annotate(kind, name, &format!("--overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\"")),
+            format!(
+                "{} --overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\"",
+                kubectl("annotate", kind, name)
+            ),
             page,
         ),
         // The pages do not show it, because it may quote files.
         _ if *kind == "PackageRevision" => (
             "The command shows the cause, which may quote the files of the package.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             page,
         ),
         _ => (
             "Correct the field or the object named in the message. The controller then continues automatically.",
-            describe(kind, name),
+            kubectl("describe", kind, name),
             page,
         ),
     };
@@ -401,7 +405,7 @@ pub(crate) fn on_unseen_target(release: &ObjectName, severity: Severity) -> Advi
         ),
         _ => ("Ask the owner of the Targets why they send no report.", "troubleshoot#a-cluster-is-silent"),
     };
-    Advice::new(fix, describe("Release", release), page)
+    Advice::new(fix, kubectl("describe", "Release", release), page)
 }
 
 /// For the rollout of `release`, whose condition `RolledOut` has this reason.
@@ -513,21 +517,13 @@ fn page(kind: &str, type_: &str) -> &'static str {
     }
 }
 
-fn describe(kind: &str, name: &ObjectName) -> String {
-    format!("kubectl describe {} {} -n {}", kind.to_lowercase(), word(&name.name), word(&name.namespace))
+/// Returns the command that does `verb` to one object.
+fn kubectl(verb: &str, kind: &str, name: &ObjectName) -> String {
+    format!("kubectl {verb} {} {} -n {}", kind.to_lowercase(), word(&name.name), word(&name.namespace))
 }
 
 fn get(kind: &str, name: &ObjectName, options: &str) -> String {
-    format!("kubectl get {} {} -n {} {options}", kind.to_lowercase(), word(&name.name), word(&name.namespace))
-}
-
-fn annotate(kind: &str, name: &ObjectName, how: &str) -> String {
-    format!(
-        "kubectl annotate {} {} -n {} {how}",
-        kind.to_lowercase(),
-        word(&name.name),
-        word(&name.namespace)
-    )
+    format!("{} {options}", kubectl("get", kind, name))
 }
 
 /// For a registry that does not work.

@@ -36,7 +36,7 @@ fn left_behind(report: &CachedReport) -> FleetFinding {
 fn ignored(snapshot: &Snapshot) -> Option<FleetFinding> {
     let cache = &snapshot.cache;
     let mut all = snapshot.targets().filter_map(|(name, _)| {
-        let report = cache.reports.get(name)?.of_target(cache.targets.get(name)?).ok()?;
+        let report = snapshot.report(cache.targets.get(name)?)?;
         Some((name, report.ignored_login.as_deref()?))
     });
     let (first, why) = all.next()?;

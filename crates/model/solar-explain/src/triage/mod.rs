@@ -113,9 +113,7 @@ impl FleetFinding {
             ..Self::new(severity, explanation.subject(), explanation.message.clone())
         }
     }
-}
 
-impl FleetFinding {
     /// Returns a warning about the findings themselves, such as a kind that could not be read.
     pub fn incomplete(message: String) -> Self {
         Self::new(Severity::Warning, String::new(), message)

@@ -127,8 +127,7 @@ impl<'a> Search<'a> {
             let problem = report.and_then(|it| condition::find(&it.status.conditions, report_problem::TYPE));
             return vec![(Key::Silent(problem.map(|it| &*it.reason)), None)];
         }
-        let observation =
-            report.zip(cache.targets.get(target)).and_then(|(it, target)| it.of_target(target).ok());
+        let observation = cache.targets.get(target).and_then(|it| self.snapshot.report(it));
         let charts = observation.into_iter().flat_map(|it| &it.releases);
         let key = |chart: &'a Chart| match self.names.release_of(target, chart) {
             Some(release) => (Key::Release(release), Some(chart)),
