@@ -11,7 +11,7 @@ use super::authorization::AccessReviewer;
 use super::tls::Certificate;
 
 /// Each port has its own limits, so that the clients of one cannot use up the file descriptors of another.
-const LIMITS: Limits =
+pub(super) const LIMITS: Limits =
     Limits { connections: 64, head_timeout: Duration::from_secs(10), stall_timeout: Duration::from_secs(10) };
 
 /// Pages contain their style, and nothing else is loaded or run.

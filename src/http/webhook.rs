@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use base64::Engine as _;
 use http::HeaderMap;
 use http_body_util::{BodyExt as _, Limited};
-use http_server::{Limits, Method, Request, Response, StatusCode, header};
+use http_server::{Method, Request, Response, StatusCode, header};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use solar_api::Registry;
@@ -17,13 +16,12 @@ use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::store::table::IndexKey;
 use tokio::net::TcpListener;
 
+use super::pages::LIMITS;
 use crate::actors::discovery::deliver;
 use crate::actors::shared::access::{self, AccessError};
 use crate::actors::shared::app::App;
 use crate::adapters::kubernetes::{Api, ApiError, Expect, Problem};
 
-const LIMITS: Limits =
-    Limits { connections: 64, head_timeout: Duration::from_secs(10), stall_timeout: Duration::from_secs(10) };
 const MAX_BODY: usize = 1 << 20;
 /// The key of the token in the Secret.
 const TOKEN: &str = "token";
@@ -168,13 +166,7 @@ async fn annotate(api: &Api, name: &ObjectName, hints: &Hints) -> Result<(), Api
     let Some(registry) = api.get::<Registry>(name).await? else { return Ok(()) };
     let (meta, state) = (Meta::of(&registry.metadata), discovery::State::of(&registry.metadata, None));
     let change = json!({ "metadata": { "annotations": { WEBHOOK_HINTS_ANNOTATION: discovery::forwarded(state.hints.as_deref(), hints) } } });
-    api.merge::<Registry>(
-        name,
-        Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) },
-        change,
-    )
-    .await
-    .map(drop)
+    api.merge::<Registry>(name, Expect::unchanged(&meta), change).await.map(drop)
 }
 
 /// Returns whether `Authorization` is the token: alone, after `Bearer`, or as the password of `Basic`.

@@ -17,7 +17,7 @@ use solar_api::Release;
 use solar_api::names::{COMPONENT_REF_FINALIZER, PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_controller::actors::root::{self, Running, kinds};
 use solar_controller::actors::shared::app::{App, Options, Ports};
-use solar_controller::adapters::kubernetes::{Api, Elector, LeaseName, bounded};
+use solar_controller::adapters::kubernetes::{Api, Elector, bounded};
 use solar_controller::adapters::leadership::Leadership;
 use solar_controller::debug::{Debug, serve_debug};
 use solar_controller::runtime::election::Election;
@@ -555,7 +555,7 @@ fn a_process_on_standby_names_the_leader() {
             Options { standby: true, ..test_support::options() },
             "controller",
         );
-        let lease = LeaseName { namespace: "system".to_owned(), name: "controller".to_owned() };
+        let lease = ObjectName::new("system", "controller");
         let times = LeaseTimes {
             duration: Duration::from_secs(15),
             renew_deadline: Duration::from_secs(10),

@@ -13,9 +13,10 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Server, Verb};
 use object_actors::{Spawner, TaskHandle};
 use serde_json::{Value, json};
 use solar_controller::adapters::clock::Clock;
-use solar_controller::adapters::kubernetes::{Elector, LeaseName, bounded};
+use solar_controller::adapters::kubernetes::{Elector, bounded};
 use solar_controller::adapters::leadership::Leadership;
 use solar_controller::adapters::rng;
+use solar_core::naming::object::ObjectName;
 use solar_core::time::lease::LeaseTimes;
 use test_support::on_paused_time;
 use tokio::time::Instant;
@@ -85,7 +86,7 @@ impl Process {
         let (lead, canceled, halt) = (Leadership::leased(), CancellationToken::new(), Halt::default());
         let mut elector = Elector::new(
             bounded(server.service_for(&actor), "system"),
-            LeaseName { namespace: "system".to_owned(), name: "controller".to_owned() },
+            ObjectName::new("system", "controller"),
             actor.clone(),
             TIMES,
             Clock::machine(),
@@ -355,7 +356,7 @@ fn a_process_that_cannot_read_the_lease_reports_it_until_it_can() {
         );
         let mut elector = Elector::new(
             bounded(server.service_for("p"), "system"),
-            LeaseName { namespace: "system".to_owned(), name: "controller".to_owned() },
+            ObjectName::new("system", "controller"),
             "p".to_owned(),
             TIMES,
             Clock::machine(),

@@ -46,6 +46,18 @@ pub struct Expect<'a> {
     pub resource_version: Option<&'a str>,
 }
 
+impl<'a> Expect<'a> {
+    /// Expects that the object has not changed since `meta` was read.
+    pub fn unchanged(meta: &'a Meta) -> Self {
+        Self { uid: &meta.uid, resource_version: Some(&meta.resource_version) }
+    }
+
+    /// Expects the object with `uid`, in any version.
+    pub fn same(uid: &'a str) -> Self {
+        Self { uid, resource_version: None }
+    }
+}
+
 /// An object of a list.
 pub type Listed<K> = Seen<K, Whole<K>>;
 
@@ -56,12 +68,6 @@ pub struct Api {
     permits: Arc<Semaphore>,
     lead: Leadership,
     schemas: Option<Arc<Schemas>>,
-}
-
-impl std::fmt::Debug for Api {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Api").finish_non_exhaustive()
-    }
 }
 
 impl Api {
@@ -296,7 +302,7 @@ impl Api {
         stored: &S,
         wanted: &S,
     ) -> Result<Option<K>, ApiError> {
-        let Some(change) = merge_difference(&value_of(stored), &value_of(wanted)) else { return Ok(None) };
+        let Some(change) = merge_difference(&json!(stored), &json!(wanted)) else { return Ok(None) };
         let body = Patch::Merge(with_preconditions(expect, json!({ "status": change })));
         let api = self.of::<K>(name);
         let params = patch_params();
@@ -370,14 +376,7 @@ impl Api {
 
 /// Returns a selector for objects whose `field` is exactly `value`, with special characters escaped.
 fn field_selector(field: &str, value: &str) -> String {
-    let mut selector = format!("{field}=");
-    for character in value.chars() {
-        if matches!(character, '\\' | ',' | '=') {
-            selector.push('\\');
-        }
-        selector.push(character);
-    }
-    selector
+    format!("{field}={}", value.replace('\\', r"\\").replace(',', r"\,").replace('=', r"\="))
 }
 
 /// Sends a request for callers without a quick retry of their own. If the connection fails or the server answers 429 or
@@ -423,11 +422,6 @@ fn absent<T>(result: Result<T, ApiError>) -> Result<Option<T>, ApiError> {
         Err(error) if error.problem == Problem::NotFound => Ok(None),
         Err(error) => Err(error),
     }
-}
-
-fn value_of<S: Serialize>(status: &S) -> Value {
-    // The types of solar-api always serialize.
-    serde_json::to_value(status).unwrap_or_default()
 }
 
 fn with_preconditions(expect: Expect<'_>, mut change: Value) -> Value {

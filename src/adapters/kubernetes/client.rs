@@ -7,10 +7,10 @@ use http::{HeaderValue, Request, Response};
 use http_body::Body as HttpBody;
 use kube::Client;
 use kube::client::Body;
-use tower::timeout::TimeoutLayer;
-use tower::{BoxError, Layer as _, Service, service_fn};
+use tower::timeout::Timeout;
+use tower::{BoxError, Service, service_fn};
 
-use super::requests::CountRequests;
+use super::requests::Counted;
 
 /// Time limit for the start of a response, including those to lists and watches. kube's watcher has no such limit:
 /// without this one, a list that never arrives would leave the controller blind and silent.
@@ -19,10 +19,9 @@ const HEAD: Duration = Duration::from_secs(20);
 const ONE_METADATA: &str = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1";
 const METADATA_LIST: &str = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
-/// Returns the layers of every client, the outer one first. They count requests, and let them fail if no response
-/// starts within 20 s.
-pub(super) fn layers() -> (CountRequests, TimeoutLayer) {
-    (CountRequests, TimeoutLayer::new(HEAD))
+/// Wraps the `service` of every client. It counts requests, and lets them fail if no response starts within 20 s.
+pub(super) fn limited<S>(service: S) -> Counted<Timeout<S>> {
+    Counted(Timeout::new(service, HEAD))
 }
 
 /// Creates a client over `service`. It counts requests, and lets them fail if no response starts within 20 s.
@@ -34,7 +33,7 @@ where
     B: HttpBody<Data = Bytes> + Send + 'static,
     B::Error: Into<BoxError>,
 {
-    Client::new(layers().layer(service), default_namespace)
+    Client::new(limited(service), default_namespace)
 }
 
 /// Returns the same client for lists and watches that fetch only the metadata of objects.

@@ -9,13 +9,13 @@ use http::Uri;
 use kube::client::ClientBuilder;
 use kube::config::{AuthInfo, InClusterError, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
-use net_settings::pem::{self, InvalidPem};
+use net_settings::pem;
 use net_settings::proxy::ProxyRules;
 use thiserror::Error;
 use url::Url;
 
 use super::Problem;
-use super::client::layers;
+use super::client::limited;
 use super::kubeconfig::{self, Unusable, default_files, merged};
 use super::login::{self, Source};
 use super::saved_tokens::UserEntry;
@@ -29,37 +29,9 @@ const IN_CLUSTER: &str = "KUBERNETES_SERVICE_HOST";
 /// Why no client could be created.
 #[derive(Debug, Error)]
 pub enum ConnectError {
-    /// The kubeconfig is not usable.
-    #[error(
-        "the kubeconfig cannot be used ({from}): {}; name another kubeconfig with --kubeconfig",
-        problem(error)
-    )]
-    Kubeconfig {
-        /// Where the kubeconfig came from.
-        from: String,
-        /// Why it is not usable.
-        error: KubeconfigError,
-    },
-    /// A field of the kubeconfig is not valid.
-    #[error(
-        "the kubeconfig cannot be used ({from}): {problem}; correct it, or name another one with --kubeconfig"
-    )]
-    Field {
-        /// Where the kubeconfig came from.
-        from: String,
-        /// The field, and what is wrong with it.
-        problem: &'static str,
-    },
-    /// A certificate or a key of the kubeconfig is not valid.
-    #[error("the {field} of the kubeconfig cannot be used ({from}): {problem}")]
-    Pem {
-        /// Where the kubeconfig came from.
-        from: String,
-        /// The field with the certificate or the key.
-        field: &'static str,
-        /// Its fault.
-        problem: InvalidPem,
-    },
+    /// The kubeconfig is not usable. The text says why, and where it came from.
+    #[error("{0}")]
+    Kubeconfig(String),
     /// The pod's service account is not usable.
     #[error(
         "the service account of this pod cannot be used: {0}; name a kubeconfig with --kubeconfig instead"
@@ -71,6 +43,18 @@ pub enum ConnectError {
     /// kube rejects the configuration.
     #[error("the cluster cannot be reached this way: {0}")]
     Client(Problem),
+}
+
+/// Says why the kubeconfig that came `from` that place cannot be used.
+fn describe(why: Unusable, from: &str) -> String {
+    let start = format!("the kubeconfig cannot be used ({from})");
+    match why {
+        Unusable::Kube(error) => {
+            format!("{start}: {}; name another kubeconfig with --kubeconfig", problem(&error))
+        }
+        Unusable::Field(why) => format!("{start}: {why}; correct it, or name another one with --kubeconfig"),
+        Unusable::Pem(field, why) => format!("the {field} of the kubeconfig cannot be used ({from}): {why}"),
+    }
 }
 
 /// Describes a problem with a kubeconfig. If a file cannot be read, kube's own text contains the path twice.
@@ -107,7 +91,10 @@ impl Cluster {
         let in_cluster = std::env::var_os(IN_CLUSTER).is_some();
         let named = std::env::var_os("KUBECONFIG").is_some_and(|files| !files.is_empty());
         let mut found = match kubeconfig {
-            Some(file) => Self::of_file(file, context)?,
+            Some(file) => {
+                let from = format!("--kubeconfig {}", file.display());
+                Self::of(Kubeconfig::read_from(file), vec![file.to_owned()], from, context)?
+            }
             None if named => {
                 Self::of(merged(), default_files(), "the variable KUBECONFIG".to_owned(), context)?
             }
@@ -130,25 +117,15 @@ impl Cluster {
         Self::of(Kubeconfig::from_yaml(kubeconfig), Vec::new(), from.to_owned(), None)
     }
 
-    fn of_file(file: &Path, context: Option<&str>) -> Result<Self, ConnectError> {
-        let from = format!("--kubeconfig {}", file.display());
-        Self::of(Kubeconfig::read_from(PathBuf::from(file)), vec![file.to_owned()], from, context)
-    }
-
     fn of(
         read: Result<Kubeconfig, KubeconfigError>,
         files: Vec<PathBuf>,
         from: String,
         context: Option<&str>,
     ) -> Result<Self, ConnectError> {
-        match read.map_err(Unusable::Kube).and_then(|read| kubeconfig::config(read, context)) {
-            Ok((config, name)) => {
-                Ok(Self { config, runs_in_pod: false, user: UserEntry { files, name }, from })
-            }
-            Err(Unusable::Kube(error)) => Err(ConnectError::Kubeconfig { from, error }),
-            Err(Unusable::Field(problem)) => Err(ConnectError::Field { from, problem }),
-            Err(Unusable::Pem(field, problem)) => Err(ConnectError::Pem { from, field, problem }),
-        }
+        let found = read.map_err(Unusable::Kube).and_then(|read| kubeconfig::config(read, context));
+        let (config, name) = found.map_err(|why| ConnectError::Kubeconfig(describe(why, &from)))?;
+        Ok(Self { config, runs_in_pod: false, user: UserEntry { files, name }, from })
     }
 
     /// Returns the address of the API server.
@@ -216,7 +193,7 @@ impl Cluster {
         }
         let builder = ClientBuilder::try_from(self.config);
         let builder = builder.map_err(|error| ConnectError::Client(error.into()))?;
-        Ok(builder.with_layer(&layers()).build())
+        Ok(builder.with_layer(&tower::layer::layer_fn(limited)).build())
     }
 }
 

@@ -148,8 +148,7 @@ pub async fn deliver(mut queue: EventQueue, api: Api, clock: Clock, instance: Ar
 async fn repeat(api: &Api, clock: &Clock, known: &mut Known) -> Result<bool, ApiError> {
     known.count += 1;
     let series = EventSeries { count: known.count, last_observed_time: MicroTime(clock.wall()) };
-    let expect = Expect { uid: &known.uid, resource_version: None };
-    match api.merge::<Event>(&known.name, expect, json!({ "series": series })).await {
+    match api.merge::<Event>(&known.name, Expect::same(&known.uid), json!({ "series": series })).await {
         Ok(_) => Ok(true),
         Err(ApiError { problem: Problem::NotFound, .. }) => Ok(false),
         Err(error) => Err(error),

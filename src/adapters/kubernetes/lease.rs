@@ -8,6 +8,7 @@ use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use kube::Client;
 use kube::api::{ObjectMeta, PostParams};
+use solar_core::naming::object::ObjectName;
 use solar_core::time::lease::{Candidate, LeaseStep, LeaseTimes, SeenLease};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -20,26 +21,11 @@ use crate::adapters::leadership::Leadership;
 /// Annotation of a released Lease: all requests of its last holder were answered.
 const CLEAN_END: &str = "solar.opendefense.cloud/clean-end";
 
-/// The namespace and name of the Lease.
-#[derive(Clone, Debug)]
-pub struct LeaseName {
-    /// Namespace.
-    pub namespace: String,
-    /// Name.
-    pub name: String,
-}
-
-impl std::fmt::Display for LeaseName {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}", self.namespace, self.name)
-    }
-}
-
 /// The holder of the Lease.
 #[derive(Clone, Debug)]
 pub struct Holder {
     /// The Lease.
-    pub lease: LeaseName,
+    pub lease: ObjectName,
     /// The holder, whose name begins with that of its pod. Empty if the Lease is free.
     pub identity: String,
     /// When it was last renewed, by the clock of its holder.
@@ -62,7 +48,7 @@ async fn pause(canceled: &CancellationToken, time: Duration) {
 /// Acquires, renews and releases a Lease.
 pub struct Elector {
     api: kube::Api<Lease>,
-    name: LeaseName,
+    name: ObjectName,
     identity: String,
     times: LeaseTimes,
     clock: Clock,
@@ -77,7 +63,7 @@ impl Elector {
     /// Lease is held.
     pub fn new(
         client: Client,
-        name: LeaseName,
+        name: ObjectName,
         identity: String,
         times: LeaseTimes,
         clock: Clock,
@@ -298,8 +284,8 @@ impl Elector {
     fn held_by_this(&self, found: Option<Lease>) -> Lease {
         let mut lease = found.unwrap_or_else(|| Lease {
             metadata: ObjectMeta {
-                name: Some(self.name.name.clone()),
-                namespace: Some(self.name.namespace.clone()),
+                name: Some(self.name.name.to_string()),
+                namespace: Some(self.name.namespace.to_string()),
                 ..ObjectMeta::default()
             },
             spec: None,
@@ -336,7 +322,7 @@ impl Elector {
 
 /// Removes the time of the last renewal from the Lease `name`, which a process without an election does not renew. `status`
 /// would take that time for a stopped controller. A process that still holds the Lease writes it again.
-pub async fn forget_renewal(client: Client, name: LeaseName) {
+pub async fn forget_renewal(client: Client, name: ObjectName) {
     let api: kube::Api<Lease> = kube::Api::namespaced(client, &name.namespace);
     let forget = async {
         let Some(mut lease) = api.get_opt(&name.name).await? else { return Ok(()) };

@@ -44,12 +44,6 @@ impl Kept {
     }
 }
 
-impl std::fmt::Debug for Payloads {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Payloads").finish_non_exhaustive()
-    }
-}
-
 impl Default for Payloads {
     fn default() -> Self {
         let objects = LruCache::new(NonZeroUsize::new(KEPT).unwrap_or(NonZeroUsize::MIN));

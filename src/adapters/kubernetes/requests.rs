@@ -6,25 +6,11 @@ use std::sync::LazyLock;
 use std::task::{Context, Poll};
 
 use http::{Method, Request, Response, Uri};
-use tower::{Layer, Service};
+use tower::Service;
 
-/// A layer that counts requests in `solar_api_requests_total`.
-#[derive(Clone, Copy, Debug)]
-pub struct CountRequests;
-
-impl<S> Layer<S> for CountRequests {
-    type Service = Counted<S>;
-
-    fn layer(&self, inner: S) -> Counted<S> {
-        Counted { inner }
-    }
-}
-
-/// A service that counts its requests.
+/// A service that counts its requests in `solar_api_requests_total`.
 #[derive(Clone, Debug)]
-pub struct Counted<S> {
-    inner: S,
-}
+pub(super) struct Counted<S>(pub S);
 
 impl<S, A, B> Service<Request<A>> for Counted<S>
 where
@@ -36,41 +22,25 @@ where
     type Future = Pin<Box<dyn Future<Output = Result<Response<B>, S::Error>> + Send>>;
 
     fn poll_ready(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), S::Error>> {
-        self.inner.poll_ready(cx)
+        self.0.poll_ready(cx)
     }
 
     fn call(&mut self, request: Request<A>) -> Self::Future {
-        let mut count = Count { asked: Asked::of(request.method(), request.uri()), code: None };
-        let answer = self.inner.call(request);
+        let Asked { verb, kind } = Asked::of(request.method(), request.uri());
+        // It counts when it is dropped, so that aborted requests are counted too.
+        let mut code = scopeguard::guard(None::<String>, move |code| {
+            let code = code.unwrap_or_else(|| "canceled".to_owned());
+            metrics::counter!("solar_api_requests_total", "verb" => verb, "kind" => kind, "code" => code)
+                .increment(1);
+        });
+        let answer = self.0.call(request);
         Box::pin(async move {
             let answer = answer.await;
-            match &answer {
-                Ok(answer) => count.answered(answer.status().as_str()),
-                Err(_) => count.answered("error"),
-            }
+            *code = Some(
+                answer.as_ref().map_or_else(|_| "error".to_owned(), |it| it.status().as_str().to_owned()),
+            );
             answer
         })
-    }
-}
-
-/// Counts a request when it is dropped, so that aborted requests are counted too.
-struct Count {
-    asked: Asked,
-    code: Option<String>,
-}
-
-impl Count {
-    fn answered(&mut self, code: &str) {
-        self.code = Some(code.to_owned());
-    }
-}
-
-impl Drop for Count {
-    fn drop(&mut self) {
-        let code = self.code.take().unwrap_or_else(|| "canceled".to_owned());
-        let Asked { verb, kind } = self.asked;
-        metrics::counter!("solar_api_requests_total", "verb" => verb, "kind" => kind, "code" => code)
-            .increment(1);
     }
 }
 
