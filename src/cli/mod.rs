@@ -18,7 +18,7 @@ use std::process::ExitCode;
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use solar_terminal::program::program_name;
-use solar_terminal::warn;
+use solar_terminal::{Terminal, warn};
 
 use self::clusters::agent::AgentArgs;
 use self::clusters::agent::account::AccountArgs;
@@ -176,6 +176,9 @@ pub fn parse(commit: Option<&str>) -> Cli {
 pub fn run(cli: Cli) -> ExitCode {
     // The TLS provider of the whole process. Nothing else installs one.
     let _ = rustls::crypto::ring::default_provider().install_default();
+    let suspension = |args: &TargetsArgs, order: Order<'_>| {
+        args.connect.run(async |it| steer::suspend::execute(args, order, it, Terminal::print).await)
+    };
     let done = match cli.command {
         #[cfg(feature = "dev")]
         Command::Dev(args) => {
@@ -198,14 +201,19 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Apply(args) => return deliver::apply::run(&args),
         Command::Wait(args) => return deliver::wait::run(&args),
         Command::Rollout(command) => return steer::rollout::run(&command),
-        Command::Suspend(args) => steer::suspend::run(&args.targets, Order::Suspend(args.reason.as_deref())),
-        Command::Resume(args) => steer::suspend::run(&args, Order::Resume),
-        Command::ConfirmRemoval(args) => return checked(args.check(), || steer::confirm_removal::run(&args)),
+        Command::Suspend(args) => suspension(&args.targets, Order::Suspend(args.reason.as_deref())),
+        Command::Resume(args) => suspension(&args, Order::Resume),
+        Command::ConfirmRemoval(args) => {
+            let confirm = async |it: &_| steer::confirm_removal::execute(&args, it, Terminal::print).await;
+            return checked(args.check(), || args.connect.run(confirm));
+        }
         Command::AcceptContent(args) => {
-            return checked(args.release.name("default").map(drop), || steer::accept_content::run(&args));
+            let accept = async |it: &_| steer::accept_content::execute(&args, it, Terminal::print).await;
+            return checked(args.release.name("default").map(drop), || args.release.connect.run(accept));
         }
         Command::AcceptRestore(args) => {
-            return checked(args.names("default").map(drop), || steer::accept_restore::run(&args));
+            let accept = async |it: &_| steer::accept_restore::execute(&args, it, Terminal::print).await;
+            return checked(args.names("default").map(drop), || args.connect.run(accept));
         }
         Command::Connect(args) => {
             return checked(args.target.reference().map(drop), || clusters::connect::run(&args));

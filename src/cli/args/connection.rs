@@ -78,6 +78,15 @@ impl ConnectArgs {
         Ok(cluster.map_err(|error| error.to_string())?.address())
     }
 
+    /// Runs `command` with a client for the cluster.
+    pub(in crate::cli) fn run<T>(
+        &self,
+        command: impl AsyncFnOnce(&kube::Client) -> Result<T, String>,
+    ) -> Result<T, String> {
+        let connection = self.open()?;
+        connection.runtime.block_on(command(&connection.client))
+    }
+
     /// Reads the kubeconfig. Sends no request yet.
     pub(crate) fn open(&self) -> Result<Connection, String> {
         let runtime = runtime()?;

@@ -1,7 +1,12 @@
 //! Parsers for the values of flags.
 
+use std::ffi::OsStr;
 use std::time::Duration;
 
+use clap::builder::TypedValueParser;
+use clap::error::ErrorKind;
+use clap::{Arg, Command};
+use solar_core::access::hostname::Hostname;
 use solar_core::naming::object::is_domain_name;
 use solar_terminal::duration;
 
@@ -24,4 +29,22 @@ pub(crate) fn namespace(text: &str) -> Result<String, String> {
 pub(crate) fn label(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
     pair.map(|(key, value)| (key.into(), value.into())).ok_or_else(|| "write it like ring=canary".to_owned())
+}
+
+/// Parses the address of a registry. Unlike clap's own errors, its error does not repeat the value, which may have a password.
+#[derive(Clone)]
+pub(crate) struct Unquoted {
+    /// Removes the scheme, or refuses the text.
+    pub address: fn(&str) -> Option<&str>,
+    pub error: &'static str,
+}
+
+impl TypedValueParser for Unquoted {
+    type Value = Hostname;
+
+    fn parse_ref(&self, _: &Command, _: Option<&Arg>, value: &OsStr) -> Result<Hostname, clap::Error> {
+        let hostname = value.to_str().and_then(self.address).map(Hostname::parse);
+        let hostname = hostname.filter(|it| it.validate().is_ok());
+        hostname.ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, self.error))
+    }
 }

@@ -18,7 +18,7 @@ use solar_terminal::interruption::interruptible;
 use solar_terminal::{duration, say, warn, warning};
 use tokio_util::sync::CancellationToken;
 
-use super::build::{self, Prefix};
+use super::build::{self, PREFIX};
 use crate::adapters::clock::Clock;
 use crate::cli::args::connection::{ConnectArgs, namespace_name};
 use crate::cli::args::registries::RegistryArgs;
@@ -36,7 +36,7 @@ pub struct ApplyArgs {
     #[arg(short = 'R', long)]
     pub recursive: bool,
     /// Push the charts of folders below this oci://HOST/PATH. Required if a Release names a folder
-    #[arg(long, value_name = "PREFIX", value_parser = Prefix)]
+    #[arg(long, value_name = "PREFIX", value_parser = PREFIX)]
     pub push: Option<Hostname>,
     /// Use HTTP without TLS for the registry in --push
     #[arg(long)]

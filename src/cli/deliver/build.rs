@@ -1,14 +1,11 @@
 //! `solar-controller build`: pushes a chart for each folder that a Release names, and prints ordinary Releases.
 
-use std::ffi::OsStr;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::TypedValueParser;
-use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
 use solar_build::{Access, Object, PlainHttp, Sources};
 use solar_core::access::hostname::Hostname;
@@ -22,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::build_push;
 use crate::cli::args::registries::RegistryArgs;
+use crate::cli::args::values::Unquoted;
 
 /// Flags of `build`.
 #[derive(Debug, Args)]
@@ -33,7 +31,7 @@ pub struct BuildArgs {
     #[arg(short = 'R', long)]
     pub recursive: bool,
     /// Push each chart to PREFIX/NAMESPACE/UNIQUENAME/CHARTNAME, where PREFIX is oci://HOST/PATH. Required if a Release names a folder
-    #[arg(long, value_name = "PREFIX", value_parser = Prefix)]
+    #[arg(long, value_name = "PREFIX", value_parser = PREFIX)]
     pub push: Option<Hostname>,
     /// Use HTTP without TLS for the registry in --push
     #[arg(long)]
@@ -66,29 +64,11 @@ pub struct FolderArgs {
     pub timeout: Duration,
 }
 
-/// Parses `oci://HOST/PATH`. Unlike clap's own errors, its error does not repeat the value, which may have a password.
-#[derive(Clone)]
-pub(super) struct Prefix;
-
-impl TypedValueParser for Prefix {
-    type Value = Hostname;
-
-    fn parse_ref(
-        &self,
-        _: &clap::Command,
-        _: Option<&clap::Arg>,
-        value: &OsStr,
-    ) -> Result<Hostname, clap::Error> {
-        let hostname = value.to_str().and_then(|text| text.strip_prefix("oci://")).map(Hostname::parse);
-        hostname.filter(|it| it.validate().is_ok()).ok_or_else(|| {
-            clap::Error::raw(
-                ErrorKind::ValueValidation,
-                "--push must be oci://HOST/PATH, without a user or a tag
-",
-            )
-        })
-    }
-}
+/// Parses `oci://HOST/PATH`.
+pub(super) const PREFIX: Unquoted = Unquoted {
+    address: |it| it.strip_prefix("oci://"),
+    error: "--push must be oci://HOST/PATH, without a user or a tag\n",
+};
 
 impl FolderArgs {
     pub(super) fn builder<'a>(&'a self, access: Access<'a>) -> Builder<'a> {

@@ -1,16 +1,16 @@
 //! `solar-controller accept-content`: lets a Release take the new content of a version whose tag has moved.
 
 use clap::Args;
-use kube::api::{ListParams, Patch, PatchParams};
+use kube::api::ListParams;
 use kube::{Api, Client, ResourceExt as _};
 use serde_json::json;
 use solar_api::names::{ACCEPT_CONTENT_ANNOTATION, RECONCILE_ANNOTATION};
 use solar_api::{ComponentVersion, Release};
+use solar_cluster::{annotate, get_named};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::naming::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_explain::escape;
-use solar_terminal::Terminal;
 
 use super::rollout::ReleaseArgs;
 use crate::adapters::kubernetes::Problem;
@@ -29,16 +29,7 @@ pub struct AcceptContentArgs {
     pub digest: Option<String>,
 }
 
-/// Accepts the content, and prints what follows.
-///
-/// # Errors
-/// Says why nothing was accepted.
-pub fn run(args: &AcceptContentArgs) -> Result<(), String> {
-    let connection = args.release.connect.open()?;
-    connection.runtime.block_on(execute(args, &connection.client, Terminal::print))
-}
-
-/// As [`run`], with `client`. Gives the output to `print`.
+/// Accepts the content, and gives what follows to `print`.
 ///
 /// # Errors
 /// Says why nothing was accepted.
@@ -48,11 +39,7 @@ pub async fn execute(
     print: impl FnOnce(&str),
 ) -> Result<(), String> {
     let (name, version) = (args.release.name(client.default_namespace())?, &args.version);
-    let api = Api::<Release>::namespaced(client.clone(), &name.namespace);
-    let release = api.get(&name.name).await.map_err(|error| match Problem::from(error) {
-        Problem::NotFound => format!("Release {name} does not exist"),
-        problem => format!("cannot read Release {name}: {problem}"),
-    })?;
+    let release: Release = get_named(client, &name, "").await?;
     let chart = CachedRelease::from(&release).chart.ok_or_else(|| {
         format!("Release {name} has no spec.chart, so its ComponentVersion says what it installs: edit that")
     })?;
@@ -74,9 +61,8 @@ pub async fn execute(
         ACCEPT_CONTENT_ANNOTATION: format!("{version} {digest}"),
         RECONCILE_ANNOTATION: release.resource_version(),
     });
-    let patch = Patch::Merge(json!({ "metadata": { "uid": release.uid(), "annotations": annotations } }));
-    let patched = api.patch(&name.name, &PatchParams::default(), &patch).await;
-    patched.map_err(|error| format!("cannot annotate Release {name}: {}", Problem::from(error)))?;
+    let patched = annotate::<Release>(client, &name, release.metadata.uid.as_deref(), annotations).await;
+    patched.map_err(|problem| format!("cannot annotate Release {name}: {problem}"))?;
     let way = if release.spec.rollout.is_some() {
         "goes through the stages"
     } else {

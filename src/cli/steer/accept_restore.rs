@@ -3,19 +3,17 @@
 use std::collections::BTreeMap;
 
 use clap::Args;
-use kube::api::{Patch, PatchParams};
-use kube::{Api, Client, ResourceExt as _};
+use kube::{Client, ResourceExt as _};
 use serde_json::json;
 use solar_api::Release;
 use solar_api::names::ACCEPT_RESTORE_ANNOTATION;
+use solar_cluster::{annotate, get_named};
 use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::counted;
 use solar_explain::escape;
-use solar_terminal::Terminal;
 
 use super::confirm_removal;
-use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection::{self, ConnectArgs};
 
 /// Flags of `accept-restore`.
@@ -51,16 +49,7 @@ impl AcceptRestoreArgs {
     }
 }
 
-/// Accepts the Releases, and prints them.
-///
-/// # Errors
-/// Says why nothing, or not everything, was accepted.
-pub fn run(args: &AcceptRestoreArgs) -> Result<(), String> {
-    let connection = args.connect.open()?;
-    connection.runtime.block_on(execute(args, &connection.client, Terminal::print))
-}
-
-/// As [`run`], with `client`. Gives each line of the output to `print`.
+/// Accepts the Releases, and gives each line of the output to `print`.
 ///
 /// # Errors
 /// Says why nothing, or not everything, was accepted.
@@ -85,7 +74,7 @@ pub async fn execute(
     }
     let mut releases = Vec::new();
     for name in chosen {
-        let release = read(client, &name).await?;
+        let release: Release = get_named(client, &name, ", so nothing is accepted").await?;
         // A team may not list the Targets, but the status of its Release also says whether a Target holds it.
         let hold = release.status.as_ref().and_then(|it| it.summary.as_ref()?.hold.as_deref());
         if !held.contains_key(&name) && hold != Some(HoldReason::Restored.as_str()) {
@@ -128,24 +117,11 @@ async fn holders(client: &Client, namespace: &str) -> Result<BTreeMap<ObjectName
     Ok(counts)
 }
 
-async fn read(client: &Client, name: &ObjectName) -> Result<Release, String> {
-    let found = Api::<Release>::namespaced(client.clone(), &name.namespace).get(&name.name).await;
-    found.map_err(|error| match Problem::from(error) {
-        Problem::NotFound => format!("Release {name} does not exist, so nothing is accepted"),
-        problem => format!("cannot read Release {name}: {problem}"),
-    })
-}
-
 async fn accept(client: &Client, name: &ObjectName, release: &Release) -> Result<(), String> {
     // The controller only acts when the annotation gets a new value. The Release's `resourceVersion` is such a value, because it
     // is later than the one in any earlier annotation.
     let annotations = json!({ ACCEPT_RESTORE_ANNOTATION: release.resource_version() });
-    let patch = Patch::Merge(json!({ "metadata": { "uid": release.uid(), "annotations": annotations } }));
-    let api = Api::<Release>::namespaced(client.clone(), &name.namespace);
-    api.patch(&name.name, &PatchParams::default(), &patch).await.map(drop).map_err(|error| {
-        format!(
-            "cannot annotate Release {name}: {}. Only the Releases above are accepted",
-            Problem::from(error)
-        )
-    })
+    let patched = annotate::<Release>(client, name, release.metadata.uid.as_deref(), annotations).await;
+    patched
+        .map_err(|why| format!("cannot annotate Release {name}: {why}. Only the Releases above are accepted"))
 }

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use clap::Args;
 use jiff::Timestamp;
-use kube::api::{Patch, PatchParams};
-use kube::{Api, Client};
+use kube::Client;
 use serde_json::json;
 use solar_api::{HeldRelease, Target};
+use solar_cluster::{annotate, get_named};
 use solar_core::charts::layout;
 use solar_core::delivery::hold_reason::HoldReason;
 use solar_core::naming::identity::Identity;
@@ -17,10 +17,8 @@ use solar_core::reporting::wording::counted;
 use solar_core::targets::{CachedTarget, Confirmation};
 use solar_explain::escape;
 use solar_fleet::Source;
-use solar_terminal::Terminal;
 use tokio::time::{Instant, sleep};
 
-use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection::{self, ConnectArgs};
 
 /// How often the Targets are read during a removal delay.
@@ -85,16 +83,7 @@ impl ConfirmRemovalArgs {
     }
 }
 
-/// Confirms the removals, and prints the Targets.
-///
-/// # Errors
-/// Says why nothing, or not everything, was confirmed.
-pub fn run(args: &ConfirmRemovalArgs) -> Result<(), String> {
-    let connection = args.connect.open()?;
-    connection.runtime.block_on(execute(args, &connection.client, Terminal::print))
-}
-
-/// As [`run`], with `client`. Gives each line of the output to `print`.
+/// Confirms the removals, and gives each line of the output to `print`.
 ///
 /// # Errors
 /// Says why nothing, or not everything, was confirmed.
@@ -232,11 +221,8 @@ pub(super) struct Listed {
 async fn read(client: &Client, release: Option<&ObjectName>, named: &[ObjectName]) -> Result<Listed, String> {
     let mut targets = Vec::new();
     for name in named {
-        let found = Api::<Target>::namespaced(client.clone(), &name.namespace).get(&name.name).await;
-        targets.push(CachedTarget::from(&found.map_err(|error| match Problem::from(error) {
-            Problem::NotFound => format!("Target {name} does not exist, so nothing is confirmed"),
-            problem => format!("cannot read Target {name}: {problem}"),
-        })?));
+        let target: Target = get_named(client, name, ", so nothing is confirmed").await?;
+        targets.push(CachedTarget::from(&target));
     }
     let Some(release) = release.filter(|_| named.is_empty()) else {
         return Ok(Listed { targets, only_in: None });
@@ -312,14 +298,8 @@ async fn confirm(
             .annotation()
     });
     let annotations: BTreeMap<_, _> = annotations.collect();
-    let patch = Patch::Merge(json!({ "metadata": { "uid": meta.uid, "annotations": annotations } }));
-    let api = Api::<Target>::namespaced(client.clone(), &meta.name.namespace);
-    let patched = api.patch(&meta.name.name, &PatchParams::default(), &patch).await;
-    patched.map(drop).map_err(|error| {
-        format!(
-            "cannot annotate Target {}: {}. Only the Targets above are confirmed",
-            meta.name,
-            Problem::from(error)
-        )
-    })
+    let name = &meta.name;
+    let patched = annotate::<Target>(client, name, Some(&meta.uid), json!(annotations)).await;
+    patched
+        .map_err(|why| format!("cannot annotate Target {name}: {why}. Only the Targets above are confirmed"))
 }

@@ -8,7 +8,6 @@ use solar_api::Target;
 use solar_api::names::{SUSPEND_ANNOTATION, SUSPEND_REASON_ANNOTATION};
 use solar_core::naming::object::{Meta, ObjectName};
 use solar_explain::escape;
-use solar_terminal::Terminal;
 
 use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection::{self, ConnectArgs};
@@ -55,16 +54,7 @@ fn selector(text: &str) -> Result<String, String> {
     if text.trim().is_empty() { Err("it is empty".to_owned()) } else { Ok(text.to_owned()) }
 }
 
-/// Gives the `order`, and prints a line for each Target.
-///
-/// # Errors
-/// As [`execute`].
-pub fn run(args: &TargetsArgs, order: Order<'_>) -> Result<(), String> {
-    let connection = args.connect.open()?;
-    connection.runtime.block_on(execute(args, order, &connection.client, Terminal::print))
-}
-
-/// As [`run`], with `client`. Gives each line to `print`.
+/// Gives the `order`, and a line for each Target to `print`.
 ///
 /// # Errors
 /// Changes nothing if a Target cannot be read. If one cannot be changed, the others still are.
@@ -89,9 +79,9 @@ pub async fn execute(
 
 async fn find(args: &TargetsArgs, client: &Client) -> Result<Vec<Target>, String> {
     let default = args.namespace.as_deref().unwrap_or(client.default_namespace());
-    let api = |namespace: &str| Api::<Target>::namespaced(client.clone(), namespace);
     if let Some(selector) = &args.selector {
-        return match api(default).list(&ListParams::default().labels(selector)).await {
+        let api = Api::<Target>::namespaced(client.clone(), default);
+        return match api.list(&ListParams::default().labels(selector)).await {
             Ok(list) if list.items.is_empty() => {
                 Err(format!("no Target in namespace {default} matches {selector}"))
             }
@@ -106,12 +96,7 @@ async fn find(args: &TargetsArgs, client: &Client) -> Result<Vec<Target>, String
         if !name.is_possible() {
             return Err(format!("no Target can be named `{name}`"));
         }
-        found.push(api(&name.namespace).get(&name.name).await.map_err(|error| {
-            match Problem::from(error) {
-                Problem::NotFound => format!("Target {name} does not exist"),
-                problem => format!("cannot read Target {name}: {problem}"),
-            }
-        })?);
+        found.push(solar_cluster::get_named(client, &name, "").await?);
     }
     Ok(found)
 }

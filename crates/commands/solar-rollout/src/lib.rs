@@ -16,7 +16,7 @@ use kube::Client;
 use kube::api::{Api, ListParams};
 use solar_api::conditions::{component_version_resolved, rolled_out, summary};
 use solar_api::{ComponentVersion, Release, ReleaseRevisionSpec, RolloutStatus};
-use solar_cluster::outdated_crd;
+use solar_cluster::{get_named, outdated_crd};
 use solar_core::delivery::reasons::VersionReason;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition;
@@ -26,21 +26,14 @@ use solar_fleet::{Namespaced, Problem, kind_name};
 pub use self::order::{Edit, Order, PAUSED_ANNOTATION, user};
 pub use self::revisions::{Role, compared, stored};
 
-async fn get<K: Namespaced>(client: &Client, name: &ObjectName) -> Result<K, String> {
-    let (kind, api) = (kind_name::<K>(), Api::<K>::namespaced(client.clone(), &name.namespace));
-    api.get(&name.name).await.map_err(|error| match Problem::from(error) {
-        // Users name the Release. The other objects come from its references.
-        Problem::NotFound if kind == "Release" => {
-            format!("Release {name} does not exist: correct the name, --namespace or --context")
-        }
-        Problem::NotFound => format!("{kind} {name} does not exist"),
-        problem => format!("cannot read {kind} {name}: {problem}"),
-    })
+/// Reads a Release that the user has named.
+pub async fn release(client: &Client, name: &ObjectName) -> Result<Release, String> {
+    get_named(client, name, ": correct the name, --namespace or --context").await
 }
 
 /// Reads a Release that has `spec.rollout` or checks, and is not being deleted.
 pub async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
-    let release = get::<Release>(client, name).await?;
+    let release = release(client, name).await?;
     // A ReferenceGrant can give it checks.
     let has_checks =
         release.status.as_ref().is_some_and(|it| !it.checks.is_empty() || !it.open_checks.is_empty());
@@ -127,7 +120,7 @@ impl<'a> Subject<'a> {
             component_version_ref: version.reference_from(&name.namespace),
             ..self.release.spec.clone()
         };
-        let version = get::<ComponentVersion>(self.client, &version).await.ok()?;
+        let version = get_named::<ComponentVersion>(self.client, &version, "").await.ok()?;
         let content =
             rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, spec, &version.spec));
         Some(self.state().map_or(&*content, |state| state.revision_of(&content)).to_owned())

@@ -3,10 +3,9 @@
 use kube::Client;
 use serde::Serialize;
 use solar_api::{ReleaseRevision, ReleaseRevisionSpec, RolloutStatus};
+use solar_cluster::get_named;
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout;
-
-use super::get;
 
 /// What a revision is to its rollout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -53,7 +52,7 @@ pub async fn stored(client: &Client, release: &ObjectName, id: &str) -> Result<R
     if !name.is_possible() || rollout::id_in(&name.name) != id {
         return Err(format!("no revision can be named `{id}`"));
     }
-    let revision = get::<ReleaseRevision>(client, &name).await;
+    let revision = get_named::<ReleaseRevision>(client, &name, "").await;
     Ok(revision.map_err(|why| format!("{why}; `rollout history` lists the revisions"))?.spec)
 }
 

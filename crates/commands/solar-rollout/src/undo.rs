@@ -7,10 +7,11 @@ use solar_api::{
     ChartSource, ComponentVersion, ObjectReference, Release, ReleaseRevision, ReleaseRevisionSpec,
     ReleaseSpec, RolloutPhase, RolloutStatus,
 };
+use solar_cluster::get_named;
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout::{self, Action, Request};
 
-use super::{Edit, Subject, get, range, stored};
+use super::{Edit, Subject, range, stored};
 use crate::diff::{self, Difference};
 
 /// The field manager of `apply`, and what users call it.
@@ -450,7 +451,7 @@ impl Subject<'_> {
     ) -> Result<ReleaseSpec, String> {
         let (name, spec) = (&self.name, revision.release(self.release.spec.clone()));
         let version = ObjectName::referred(&spec.component_version_ref, &name.namespace);
-        let current = get::<ComponentVersion>(self.client, &version).await?;
+        let current = get_named::<ComponentVersion>(self.client, &version, "").await?;
         let now = ReleaseRevisionSpec::of(&name.name, &spec, &current.spec);
         let Some(chart) = &revision.chart else {
             return if content_id(name, &now) == content_id(name, revision) {

@@ -5,9 +5,9 @@ pub mod account;
 pub mod login;
 pub mod throttling;
 
-use kube::api::Patch;
+use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
-use serde_json::Value;
+use serde_json::{Value, json};
 use solar_core::naming::object::ObjectName;
 use solar_fleet::{Namespaced, Problem, kind_name};
 use tokio::runtime::Runtime;
@@ -31,6 +31,27 @@ pub async fn get<K: Namespaced>(connection: &Connection, name: &ObjectName) -> R
     let found = if name.is_possible() { api.get_opt(&name.name).await } else { Ok(None) };
     let found = found.map_err(|error| explain(&format!("{kind} {name}"), &connection.url, &error.into()))?;
     found.ok_or_else(|| format!("{kind} {name} does not exist in the cluster {}", connection.url))
+}
+
+/// Like [`get`], for an object that the user has named. If it does not exist, the error ends with `remark`.
+pub async fn get_named<K: Namespaced>(client: &Client, name: &ObjectName, remark: &str) -> Result<K, String> {
+    let (kind, api) = (kind_name::<K>(), Api::<K>::namespaced(client.clone(), &name.namespace));
+    api.get(&name.name).await.map_err(|error| match Problem::from(error) {
+        Problem::NotFound => format!("{kind} {name} does not exist{remark}"),
+        problem => format!("cannot read {kind} {name}: {problem}"),
+    })
+}
+
+/// Merges `annotations` into the object `name`, unless that was replaced by one with another `uid`.
+pub async fn annotate<K: Namespaced>(
+    client: &Client,
+    name: &ObjectName,
+    uid: Option<&str>,
+    annotations: Value,
+) -> Result<(), Problem> {
+    let patch = Patch::Merge(json!({ "metadata": { "uid": uid, "annotations": annotations } }));
+    let api = Api::<K>::namespaced(client.clone(), &name.namespace);
+    api.patch(&name.name, &PatchParams::default(), &patch).await.map(drop).map_err(Problem::from)
 }
 
 /// Explains why `what` could not be read from the API server at `url`.

@@ -48,7 +48,7 @@ pub struct PlanArgs {
     #[arg(long, value_enum, value_delimiter = ',', value_name = "FINDINGS")]
     pub fail_on: Vec<FailOn>,
     /// The oci://HOST/PATH that you pass to `build --push`; by default the one that existing Releases use. `plan` pushes nothing
-    #[arg(long, value_name = "PREFIX", value_parser = build::Prefix)]
+    #[arg(long, value_name = "PREFIX", value_parser = build::PREFIX)]
     pub push: Option<Hostname>,
     /// Whether and how to render.
     #[command(flatten)]

@@ -8,7 +8,6 @@ use std::time::Duration;
 use clap::{ArgGroup, Args};
 use jiff::Timestamp;
 use kube::Client;
-use kube::api::Api;
 use solar_api::{CheckReference, CheckResult, Release, RolloutCheckSpec};
 use solar_core::naming::object::ObjectName;
 use solar_core::rollout;
@@ -24,7 +23,6 @@ use solar_terminal::{duration, warn};
 
 use super::ReleaseArgs;
 use crate::adapters::clock::Clock;
-use crate::adapters::kubernetes::Problem;
 use crate::cli::args::connection;
 
 /// The sources of a result besides Prometheus.
@@ -248,33 +246,25 @@ async fn record_given(
     wanted: CheckReference,
     now: Timestamp,
 ) -> Result<String, String> {
-    let found = Api::<Release>::namespaced(client.clone(), &release.namespace).get(&release.name).await;
-    let status = match found.map_err(Problem::from) {
-        Ok(found) if args.scope.is_some() && is_edited(&found) => {
-            return Err(format!(
-                "nothing was recorded, because the controller has not seen the last edit of Release {release} yet: try again"
-            ));
-        }
-        // The result would belong to the attempt that is just ending.
-        Ok(found) if is_being_resumed(&found, &wanted.revision) => {
-            return Err(format!(
-                "nothing was recorded, because the controller has not seen `rollout resume` of Release {release} yet: try again"
-            ));
-        }
-        Ok(found) if args.pass && is_spared(&found, &wanted) => {
-            let CheckReference { revision, name, .. } = wanted;
-            return Ok(escape::line(&format!(
-                "Revision {revision} is complete, and has not needed the check {name}."
-            )));
-        }
-        Ok(found) => found.status.unwrap_or_default(),
-        Err(Problem::NotFound) => {
-            return Err(format!(
-                "Release {release} does not exist: correct the name, --namespace or --context"
-            ));
-        }
-        Err(problem) => return Err(format!("cannot read Release {release}: {problem}")),
-    };
+    let found = solar_rollout::release(client, &release).await?;
+    if args.scope.is_some() && is_edited(&found) {
+        return Err(format!(
+            "nothing was recorded, because the controller has not seen the last edit of Release {release} yet: try again"
+        ));
+    }
+    // The result would belong to the attempt that is just ending.
+    if is_being_resumed(&found, &wanted.revision) {
+        return Err(format!(
+            "nothing was recorded, because the controller has not seen `rollout resume` of Release {release} yet: try again"
+        ));
+    }
+    if args.pass && is_spared(&found, &wanted) {
+        let CheckReference { revision, name, .. } = wanted;
+        return Ok(escape::line(&format!(
+            "Revision {revision} is complete, and has not needed the check {name}."
+        )));
+    }
+    let status = found.status.unwrap_or_default();
     // A pass is meant for the check that is open. A failure may also take an earlier pass back.
     let open = choose(&status.open_checks.iter().filter(|_| args.pass).collect(), &wanted);
     let check = open.or_else(|_| choose(&known(&status), &wanted));

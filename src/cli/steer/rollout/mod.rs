@@ -185,9 +185,7 @@ impl ReleaseArgs {
 
 /// Runs `command`, and returns its exit code.
 pub fn run(command: &RolloutCommand) -> ExitCode {
-    let done = command.connect().open().and_then(|connection| {
-        connection.runtime.block_on(execute(command, &connection.client, &Clock::machine()))
-    });
+    let done = command.connect().run(async |client| execute(command, client, &Clock::machine()).await);
     done.map_or_else(|message| crate::cli::finished(Err(message)), ExitCode::from)
 }
 
