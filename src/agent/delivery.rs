@@ -120,22 +120,17 @@ pub(super) async fn deliver(
             if std::mem::take(&mut has_gap) {
                 // Pods may have failed and come back since the last stored report.
                 workloads.send_if_modified(|watched| {
-                    watched.doubt();
+                    watched.workloads.doubt();
                     false
                 });
                 continue;
             }
-            match writer.write(&report).await {
-                Ok(()) => {
-                    log.succeeded(WHAT);
-                    program.has_reported.store(true, Ordering::Relaxed);
-                    schedule.sent(report, agent.clock.now(), wall);
-                }
-                Err(problem) => {
-                    log.failed(WHAT, problem);
-                    schedule.failed(agent.clock.now());
-                    has_gap = true;
-                }
+            if log.note(WHAT, writer.write(&report).await) {
+                program.has_reported.store(true, Ordering::Relaxed);
+                schedule.sent(report, agent.clock.now(), wall);
+            } else {
+                schedule.failed(agent.clock.now());
+                has_gap = true;
             }
             continue;
         }

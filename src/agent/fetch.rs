@@ -25,11 +25,8 @@ pub(super) async fn request_fetches(
             sources.borrow_and_update().get(BOOTSTRAP).is_some_and(|it| it.tag() != wanted.as_deref());
         if is_behind && wanted.is_some() && wanted != asked_for {
             asked_for = wanted;
-            match flux::request(agent, &flux::oci_repositories(), BOOTSTRAP, &[REQUESTED_AT_ANNOTATION]).await
-            {
-                Ok(()) => log.succeeded(WHAT),
-                Err(problem) => log.failed(WHAT, problem),
-            }
+            let kind = flux::oci_repositories();
+            log.note(WHAT, flux::request(agent, &kind, BOOTSTRAP, &[REQUESTED_AT_ANNOTATION]).await);
         }
         tokio::select! {
             biased;

@@ -8,6 +8,7 @@ use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
 use solar_api::TargetReportSpec;
 use solar_explain::NO_FLUX;
+use solar_fleet::{dynamic_api, list_pages};
 use solar_report::{Checks, Flux, WorkloadKind, Workloads, report, report_with_health, without_flux};
 
 use super::resources::Reader;
@@ -23,14 +24,6 @@ pub(crate) fn helm_releases() -> ApiResource {
 
 pub(crate) fn oci_repositories() -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("source.toolkit.fluxcd.io", "v1", "OCIRepository"))
-}
-
-/// Returns the API for a kind in one namespace, or else in all.
-pub(crate) fn api(client: Client, namespace: Option<&str>, resource: &ApiResource) -> Api<DynamicObject> {
-    match namespace {
-        Some(namespace) => Api::namespaced_with(client, namespace, resource),
-        None => Api::all_with(client, resource),
-    }
 }
 
 /// Sets these `annotations` of an object to the current time, as `flux reconcile` does.
@@ -51,7 +44,8 @@ pub(super) async fn annotate(
     annotations: &[&str],
     value: &str,
 ) -> Result<(), String> {
-    let api = api((agent.cluster)().await?, Some(&agent.flux_namespace), resource);
+    let api: Api<DynamicObject> =
+        dynamic_api((agent.cluster)().await?, Some(&agent.flux_namespace), resource);
     let annotations: BTreeMap<_, _> = annotations.iter().map(|key| (key, value)).collect();
     let patch = Patch::Merge(json!({ "metadata": { "annotations": annotations } }));
     let patched = api.patch(name, &PatchParams::default(), &patch).await;
@@ -133,14 +127,9 @@ async fn list<T>(
 where
     T: for<'a> From<&'a Value>,
 {
-    let api = api(client.clone(), namespace, &resource);
-    let (mut objects, mut params) = (BTreeMap::new(), params.limit(PAGE));
-    loop {
-        let page = api.list(&params).await.map_err(super::problem)?;
-        objects.extend(page.items.into_iter().map(|object| entry(object, namespace)));
-        match page.metadata.continue_.filter(|token| !token.is_empty()) {
-            Some(token) => params = params.continue_token(&token),
-            None => return Ok(objects),
-        }
-    }
+    let api: Api<DynamicObject> = dynamic_api(client.clone(), namespace, &resource);
+    let mut objects = BTreeMap::new();
+    let found = |object| objects.extend([entry(object, namespace)]);
+    list_pages(&api, params.limit(PAGE), found).await.map_err(super::problem)?;
+    Ok(objects)
 }

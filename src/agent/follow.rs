@@ -10,7 +10,7 @@ use serde_json::Value;
 use tokio::sync::watch::Sender;
 use tokio::time::Instant;
 
-use super::flux::{PAGE, api, entry, key};
+use super::flux::{PAGE, entry, key};
 use super::schedule::Retries;
 use super::{Connect, ProblemLog};
 use crate::adapters::kubernetes::Problem;
@@ -110,7 +110,7 @@ async fn until_failure(source: &Source<'_>, to: &impl Store, mut on_list: impl F
         Ok(client) => client,
         Err(problem) => return Problem::Unreachable(problem),
     };
-    let api = api(client, source.namespace, &source.resource);
+    let api = solar_fleet::dynamic_api(client, source.namespace, &source.resource);
     let mut events = pin!(watcher::watcher(api, source.config.clone().page_size(PAGE)));
     let mut listed = BTreeMap::new();
     loop {

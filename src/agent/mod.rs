@@ -188,6 +188,11 @@ fn channel<T>() -> watch::Sender<Listing<T>> {
 struct ProblemLog(Option<String>);
 
 impl ProblemLog {
+    /// Notes the `result` of an attempt to do `what`, and returns whether it has succeeded.
+    fn note(&mut self, what: &str, result: Result<(), String>) -> bool {
+        result.map(|()| self.succeeded(what)).map_err(|problem| self.failed(what, problem)).is_ok()
+    }
+
     fn failed(&mut self, what: &str, problem: String) {
         if self.0.as_ref() != Some(&problem) {
             tracing::warn!(problem, "cannot {what}; trying again");

@@ -41,16 +41,8 @@ pub(super) async fn repair(
         }
         for (name, task) in tasks.iter_mut().filter(|(_, it)| it.due.is_some_and(|due| due <= Instant::now()))
         {
-            task.due = match carry_out(agent, name, &task.repair).await {
-                Ok(()) => {
-                    log.succeeded(WHAT);
-                    None
-                }
-                Err(problem) => {
-                    log.failed(WHAT, problem);
-                    Some(Instant::now() + RETRY)
-                }
-            };
+            let is_done = log.note(WHAT, carry_out(agent, name, &task.repair).await);
+            task.due = (!is_done).then(|| Instant::now() + RETRY);
         }
         let next = tasks.values().filter_map(|it| it.due).min();
         tokio::select! {

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use kube::Client;
-use kube::api::{ApiResource, GroupVersionKind};
+use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
 use serde_json::Value;
 use solar_report::{Checks, HelmRelease, Resource, ResourceReading, Rule};
 use tokio::sync::watch::{Receiver, Sender};
 
 use super::follow::Listing;
 use super::workloads::Watched;
-use super::{Agent, flux, problem};
+use super::{Agent, problem};
 use crate::adapters::kubernetes::Problem;
 
 /// The time between two rounds. A failure has to last three times as long before it counts.
@@ -70,8 +70,8 @@ impl Reader {
             self.0.insert(key.clone(), found.0);
         }
         let namespace = Some(&*resource.namespace).filter(|it| !it.is_empty());
-        let api = flux::api(client.clone(), namespace, &self.0[&key]);
-        let object = api.get(&resource.name).await.map_err(problem)?;
+        let api = solar_fleet::dynamic_api(client.clone(), namespace, &self.0[&key]);
+        let object: DynamicObject = api.get(&resource.name).await.map_err(problem)?;
         Ok(serde_json::to_value(object).unwrap_or_default())
     }
 }
@@ -101,7 +101,7 @@ pub(super) async fn poll(agent: &Agent, mut releases: Receiver<Listing<HelmRelea
         }
         if let Some(checks) = &checks {
             let outcomes = reader.read(client.as_ref(), checks).await;
-            to.send_if_modified(|watched| watched.set_checked(checks.clone(), outcomes, agent.clock.wall()));
+            to.send_if_modified(|it| it.workloads.set_checked(checks.clone(), outcomes, agent.clock.wall()));
         }
         tokio::select! {
             biased;

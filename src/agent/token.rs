@@ -141,19 +141,12 @@ pub(super) async fn keep_valid(agent: &Agent, kubeconfig: impl Fn() -> String) {
                     let client = (agent.management)().await?;
                     announce(&client, &agent.target, Some(token.validity)).await.map_err(|it| it.to_string())
                 };
-                match noted.await {
-                    Ok(()) => {
-                        announced = Some(token.validity);
-                        announce_log.succeeded(ANNOUNCE);
-                    }
-                    Err(problem) => announce_log.failed(ANNOUNCE, problem),
+                if announce_log.note(ANNOUNCE, noted.await) {
+                    announced = Some(token.validity);
                 }
             }
             if token.validity.is_due(agent.clock.wall()) {
-                match renew(agent, &token).await {
-                    Ok(()) => renew_log.succeeded(RENEW),
-                    Err(problem) => renew_log.failed(RENEW, problem),
-                }
+                renew_log.note(RENEW, renew(agent, &token).await);
             }
         }
         tokio::time::sleep(CHECK_INTERVAL).await;

@@ -6,8 +6,8 @@ use jiff::{SignedDuration, Timestamp};
 use kube::api::{ApiResource, GroupVersionKind};
 use solar_api::TargetReportSpec;
 use solar_report::{
-    Checks, FLUX_NAMESPACE_LABEL, FirstInstallations, Flux, Node, Pod, ResourceReading, Workload,
-    WorkloadKind, Workloads, report, report_with_health,
+    Checks, FLUX_NAMESPACE_LABEL, FirstInstallations, Flux, Node, Pod, Workload, WorkloadKind, Workloads,
+    report, report_with_health,
 };
 use tokio::sync::watch::Sender;
 
@@ -81,7 +81,7 @@ impl Watch {
 /// The workloads, as far as the watches show them.
 #[derive(Debug, Default)]
 pub(super) struct Watched {
-    workloads: Workloads,
+    pub workloads: Workloads,
     pub installations: FirstInstallations,
     kinds: BTreeMap<WorkloadKind, Watch>,
     pods: Watch,
@@ -121,26 +121,11 @@ impl Watched {
                 has_checked.then(|| report_with_health(flux, &mut self.workloads, now))
             }
             Sight::Current | Sight::Lost => {
-                self.doubt();
+                self.workloads.doubt();
                 None
             }
             Sight::Refused => Some((report(flux), None)),
         }
-    }
-
-    /// Notes the outcomes of `healthCheckExprs`, and returns whether a report may change.
-    pub fn set_checked(
-        &mut self,
-        checks: Checks,
-        outcomes: Vec<(String, ResourceReading)>,
-        now: Timestamp,
-    ) -> bool {
-        self.workloads.set_checked(checks, outcomes, now)
-    }
-
-    /// Notes a time that no stored report covers.
-    pub fn doubt(&mut self) {
-        self.workloads.doubt();
     }
 }
 

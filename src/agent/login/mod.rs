@@ -145,14 +145,7 @@ impl Keeper<'_> {
                 offer = found.get(BOOTSTRAP).and_then(|it| it.0.clone());
             }
             let file = self.credentials.read_file();
-            let mut has_failed = false;
-            match self.refresh(&file).await {
-                Ok(()) => log.succeeded(KEEP_KEY),
-                Err(problem) => {
-                    log.failed(KEEP_KEY, problem);
-                    has_failed = true;
-                }
-            }
+            let mut has_failed = !log.note(KEEP_KEY, self.refresh(&file).await);
             let own = self.publish(&file);
             if !has_failed {
                 let verdict = offer.as_deref().zip(own).map(|(sealed, (stored, key))| {

@@ -17,6 +17,7 @@ use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::{CachedRegistryBinding, Targets};
 use solar_core::reporting::condition;
+use solar_terminal::warning;
 use solar_transfer::Mirror;
 use solar_transfer::certificates::stale_certificates;
 
@@ -285,16 +286,14 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
         let unready = ready.filter(|ready| ready.status != "True");
         let why = unready.map_or("its last change was not reconciled yet", |ready| &ready.message);
         let program = solar_terminal::program::program_name();
-        solar_terminal::warn(&solar_explain::escape::line(&format!(
-            "warning: Target {name} has no bootstrap chart in {} yet: {why}. Flux tries again until there is one. \
+        warning(&format!(
+            "Target {name} has no bootstrap chart in {} yet: {why}. Flux tries again until there is one. \
              `{program} trace target/{name}` shows the cause",
             CachedRegistry::from(&registry).hostname
-        )));
+        ));
     }
     if args.agent && args.agent_image.is_none() {
-        solar_terminal::warn(
-            "warning: without --agent-image, the agent only starts on nodes that already have its image",
-        );
+        warning("without --agent-image, the agent only starts on nodes that already have its image");
     }
     Ok(yaml)
 }
@@ -324,7 +323,7 @@ pub(super) async fn objects(
         trust::check_not_hidden(&connection.client, target).await?;
     }
     if let Some(stale) = stale_certificates(&connection.client, &stored, name, target).await {
-        solar_terminal::warn(&solar_explain::escape::line(&format!("warning: {stale}")));
+        warning(&stale);
     }
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
@@ -358,9 +357,9 @@ async fn further_registries(
     target: &Target,
 ) -> Vec<CachedRegistry> {
     bound_registries(&connection.client, name, target).await.unwrap_or_else(|problem| {
-        solar_terminal::warn(&solar_explain::escape::line(&format!(
-            "warning: further pull Secrets may be necessary, but RegistryBindings cannot be read: {problem}"
-        )));
+        warning(&format!(
+            "further pull Secrets may be necessary, but RegistryBindings cannot be read: {problem}"
+        ));
         Vec::new()
     })
 }

@@ -1,13 +1,10 @@
 //! `solar-controller init`: sets up the management cluster and a checkout for a new fleet.
 
-use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::TypedValueParser;
-use clap::error::ErrorKind;
 use solar_core::access::hostname::Hostname;
 use solar_explain::escape;
 use solar_init::{Carried, Ci, Image, Job, Setup};
@@ -18,6 +15,7 @@ use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Cluster;
 use crate::cli::args::connection::{self, ConnectArgs, namespace_name};
 use crate::cli::args::registries::RegistryArgs;
+use crate::cli::args::values::Unquoted;
 use crate::cli::clusters::agent::access::ServerArgs;
 use crate::cli::deliver::apply::{self, ApplyArgs};
 
@@ -72,7 +70,7 @@ const CARRIED: Carried = Carried {
 #[derive(Debug, Args)]
 pub struct InitArgs {
     /// Registry for the fleet's charts, such as registry.example.com/fleet
-    #[arg(long, value_name = "HOST/PATH", value_parser = Address)]
+    #[arg(long, value_name = "HOST/PATH", value_parser = ADDRESS)]
     pub registry: Hostname,
     /// Use HTTP without TLS for that registry
     #[arg(long)]
@@ -115,26 +113,11 @@ pub struct InitArgs {
     pub connect: ConnectArgs,
 }
 
-/// Parses `--registry`. Unlike clap's own errors, its error does not quote the value, which may contain a password.
-#[derive(Clone)]
-struct Address;
-
-impl TypedValueParser for Address {
-    type Value = Hostname;
-
-    fn parse_ref(
-        &self,
-        _: &clap::Command,
-        _: Option<&clap::Arg>,
-        value: &OsStr,
-    ) -> Result<Hostname, clap::Error> {
-        let advice = "--registry must be HOST/PATH, without a user or a tag. Logins come from files\n";
-        let hostname = value.to_str().map(|it| Hostname::parse(it.strip_prefix("oci://").unwrap_or(it)));
-        hostname
-            .filter(|it| it.validate().is_ok())
-            .ok_or_else(|| clap::Error::raw(ErrorKind::ValueValidation, advice))
-    }
-}
+/// Parses `--registry`.
+const ADDRESS: Unquoted = Unquoted {
+    address: |it| Some(it.strip_prefix("oci://").unwrap_or(it)),
+    error: "--registry must be HOST/PATH, without a user or a tag. Logins come from files\n",
+};
 
 /// Checks everything, and then creates the missing parts.
 ///
@@ -152,9 +135,10 @@ pub fn run(args: &InitArgs) -> Result<(), String> {
     let published =
         |name: Option<&str>| name.filter(|it| !it.is_empty()).map(Image::parse).transpose().map_err(refused);
     let pipeline_image = args.pipeline_image.clone().or(published(PIPELINE_IMAGE)?);
+    let address = connection.runtime.block_on(args.connect.address());
     let job = Job {
         connection: &connection,
-        address: connection.runtime.block_on(args.endpoint.resolve(&args.connect)).map_err(refused)?,
+        address: address.and_then(|it| args.endpoint.applied_to(it)).map_err(refused)?,
         server_flags: args.endpoint.words(),
         open: |text| {
             let cluster = Cluster::of_text(text, "the pipeline's kubeconfig");

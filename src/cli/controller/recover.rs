@@ -193,7 +193,7 @@ pub fn run(args: &RecoverArgs) -> Result<ExitCode, String> {
         summary
     }))?;
     // Without these flags, `connect` would take the agent back to the address in its Target.
-    let flags: String = args.endpoint.words().iter().map(|it| [" ", it].concat()).collect();
+    let flags = args.endpoint.words();
     for line in &summary.lines {
         let rest = if line.starts_with("    solar-controller connect ") { flags.as_str() } else { "" };
         say(&line

@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use actix_rt::ArbiterHandle;
 use clap::Args;
+use solar_core::naming::object::ObjectName;
 use solar_core::targets::TARGET;
 
 use crate::actors::root::{self, Running};
 use crate::actors::shared::app::Ports;
-use crate::adapters::kubernetes::{Api, Cluster, Elector, LeaseName, forget_renewal};
+use crate::adapters::kubernetes::{Api, Cluster, Elector, forget_renewal};
 use crate::adapters::leader_only::Writes;
 use crate::adapters::leadership::Leadership;
 use crate::adapters::rng;
@@ -67,10 +68,8 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
     options.seed = seed();
     options.standby = args.election.leader_elect;
     announce(&args, &cluster, &endpoints);
-    let name = LeaseName {
-        namespace: args.election.leader_election_namespace.clone().unwrap_or_else(|| cluster.namespace()),
-        name: args.election.leader_election_name.clone(),
-    };
+    let namespace = args.election.leader_election_namespace.clone().unwrap_or_else(|| cluster.namespace());
+    let name = ObjectName::new(namespace, &*args.election.leader_election_name);
     let client = cluster.client()?;
     let lead = if options.standby { Leadership::leased() } else { Leadership::always() };
     let writes = Arc::<Writes>::default();

@@ -236,7 +236,8 @@ impl Stack {
             if folder.wants_examples() {
                 let pushed = examples::push_descriptor(&store.client("examples"), &registry_address).await;
                 pushed.map_err(|error| format!("cannot push the example descriptor: {error}"))?;
-                let pushed = examples::push_component(&store.client("examples"), &registry_address).await;
+                let endpoint = examples::endpoint(&registry_address);
+                let pushed = super::component::push_example(&store.client("examples"), &endpoint).await;
                 pushed.map_err(|error| format!("cannot push the example component: {error}"))?;
                 let pushed = examples::push_chart(&store.client("examples"), &registry_address).await;
                 pushed.map_err(|error| format!("cannot push the example chart: {error}"))?;

@@ -43,7 +43,7 @@ const DESCRIPTORS: (&str, &str) =
 /// Two kpt packages: a new draft, and one with a pipeline.
 const PACKAGES: (&str, &str) =
     ("examples/05-packages.yaml", include_str!("../../../examples/05-packages.yaml"));
-/// A Registry with the component that [`push_component`] pushes, and a Release of it.
+/// A Registry with the component that [`super::component::push_example`] pushes, and a Release of it.
 const DISCOVERY: (&str, &str) =
     ("examples/07-discovery.yaml", include_str!("../../../examples/07-discovery.yaml"));
 /// A Registry and a RegistryBinding for the user's own charts.
@@ -108,14 +108,6 @@ pub async fn push_descriptor(registry: &RegistryClient, registry_address: &str) 
     registry.push(&endpoint(registry_address), DESCRIPTOR_REPOSITORY, "1.0.0", &descriptor()).await.map(drop)
 }
 
-/// Pushes an OCM component to the registry.
-pub(super) async fn push_component(
-    registry: &RegistryClient,
-    registry_address: &str,
-) -> Result<(), OciError> {
-    super::component::push_example(registry, &endpoint(registry_address)).await.map(drop)
-}
-
 /// Pushes the chart of [`APPLICATION`] to the registry.
 pub(super) async fn push_chart(registry: &RegistryClient, registry_address: &str) -> Result<(), String> {
     let metadata =
@@ -141,7 +133,7 @@ fn pack(metadata: &str) -> std::io::Result<Vec<u8>> {
     archive.into_inner()?.finish()
 }
 
-fn endpoint(registry_address: &str) -> Endpoint {
+pub(super) fn endpoint(registry_address: &str) -> Endpoint {
     let login =
         Credentials::Basic { username: REGISTRY_USER.to_owned(), password: REGISTRY_PASSWORD.to_owned() };
     Endpoint::anonymous(registry_address, true).with_credentials(login)
@@ -174,10 +166,7 @@ fn read(files: &[(&'static str, &str)], registry_address: &str) -> Result<Vec<Ex
 pub(super) async fn apply(client: &Client, examples: &[Example]) -> Result<usize, String> {
     let mut created = 0;
     for Example { object, resource } in examples {
-        let api: kube::Api<DynamicObject> = match object.namespace() {
-            Some(namespace) => kube::Api::namespaced_with(client.clone(), &namespace, resource),
-            None => kube::Api::all_with(client.clone(), resource),
-        };
+        let api = solar_fleet::dynamic_api(client.clone(), object.metadata.namespace.as_deref(), resource);
         match api.create(&PostParams::default(), object).await {
             Ok(_) => created += 1,
             // An earlier run was killed before it had applied all of them.

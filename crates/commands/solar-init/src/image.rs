@@ -8,7 +8,8 @@ use solar_core::access::host;
 /// A valid name of an image, in the parts that the Helm chart takes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Image {
-    pub(crate) repository: String,
+    /// The name without the tag and the digest.
+    pub repository: String,
     pub(crate) tag: Option<String>,
     pub(crate) digest: Option<String>,
 }

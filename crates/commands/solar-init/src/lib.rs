@@ -64,8 +64,8 @@ pub struct Job<'a> {
     pub connection: &'a Connection,
     /// How the pipeline reaches it.
     pub address: kube::config::Cluster,
-    /// The flags that have changed that address, as words for a shell.
-    pub server_flags: Vec<String>,
+    /// The flags that have changed that address, for a shell. Each follows a space.
+    pub server_flags: String,
     /// Returns a client for the text of a kubeconfig.
     pub open: fn(&str) -> Result<kube::Client, String>,
     /// The flag `--kubeconfig`, for Helm.

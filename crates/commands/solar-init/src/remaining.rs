@@ -100,8 +100,7 @@ pub(crate) fn lines(
     }));
     let connect = format!(
         "{program} connect {}/NAME --cluster-context CONTEXT --label ring=canary --output {FOLDER}/targets{}{flags}",
-        job.namespace,
-        job.server_flags.iter().map(|it| [" ", it].concat()).collect::<String>()
+        job.namespace, job.server_flags
     );
     steps.push(("Connect each cluster, with the label only for the canaries:".to_owned(), vec![connect]));
     steps.push((

@@ -11,8 +11,6 @@ use solar_api::ConnectSettings;
 use solar_explain::escape;
 use solar_terminal::duration;
 
-use crate::cli::args::connection::ConnectArgs;
-
 /// Where an agent or a pipeline finds the management cluster.
 #[derive(Debug, Args)]
 pub struct ServerArgs {
@@ -25,22 +23,14 @@ pub struct ServerArgs {
 }
 
 impl ServerArgs {
-    /// Returns the entry for the management cluster in an agent's kubeconfig: that of the user's kubeconfig, with these flags.
-    pub(in crate::cli) async fn resolve(
-        &self,
-        connect: &ConnectArgs,
-    ) -> Result<kube::config::Cluster, String> {
-        self.applied_to(connect.address().await?)
-    }
-
-    /// Returns these flags as words for a shell.
-    pub(in crate::cli) fn words(&self) -> Vec<String> {
+    /// Returns these flags for a shell, each after a space.
+    pub(in crate::cli) fn words(&self) -> String {
         let server = self.server().map(|it| ("--server", solar_process::without_credentials(it)));
         let ca = self.server_ca.as_ref().map(|it| ("--server-ca", it.display().to_string()));
         server
             .into_iter()
             .chain(ca)
-            .flat_map(|(flag, value)| [flag.to_owned(), escape::word(&value)])
+            .map(|(flag, value)| [" ", flag, " ", &escape::word(&value)].concat())
             .collect()
     }
 
@@ -115,18 +105,9 @@ impl AccessArgs {
         &self,
         address: kube::config::Cluster,
     ) -> Result<kube::config::Cluster, String> {
-        self.with_proxy(self.endpoint.applied_to(address)?)
-    }
-
-    /// Returns the entry of the user's kubeconfig, with these flags.
-    pub(super) async fn resolve(&self, connect: &ConnectArgs) -> Result<kube::config::Cluster, String> {
-        self.with_proxy(self.endpoint.resolve(connect).await?)
-    }
-
-    fn with_proxy(&self, mut address: kube::config::Cluster) -> Result<kube::config::Cluster, String> {
-        if let Some(proxy) = &self.proxy {
-            address.proxy_url =
-                Some(self::proxy(proxy.as_str()).map_err(|_| format!("--proxy is {NO_PROXY}"))?);
+        let mut address = self.endpoint.applied_to(address)?;
+        if let Some(url) = &self.proxy {
+            address.proxy_url = Some(proxy(url.as_str()).map_err(|_| format!("--proxy is {NO_PROXY}"))?);
         }
         Ok(address)
     }

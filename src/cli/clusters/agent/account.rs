@@ -66,7 +66,7 @@ pub fn run(args: &AccountArgs) -> Result<(), String> {
         if args.revoke {
             return account.revoke().await;
         }
-        let address = args.access.resolve(&args.connect).await?;
+        let address = args.access.applied_to(args.connect.address().await?)?;
         let stored = get::<Target>(&connection, &target).await?;
         account.create().await?;
         account.withdraw_login(&stored).await;

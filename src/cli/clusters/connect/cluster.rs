@@ -12,6 +12,7 @@ use kube::{Client, ResourceExt as _};
 use net_settings::pem;
 use serde_json::{Value, json};
 use solar_api::names::LAST_APPLIED_ANNOTATION;
+use solar_fleet::dynamic_api;
 use solar_report::BOOTSTRAP;
 
 use super::settings::{self, Installed};
@@ -67,7 +68,7 @@ impl TargetCluster<'_> {
 
     /// Merges `patch` into the object `bootstrap` of a kind of Flux, and returns the result.
     pub async fn patch_bootstrap(&self, resource: &ApiResource, patch: &Value) -> Result<Value, String> {
-        let api = flux::api(self.client.clone(), Some(self.namespace), resource);
+        let api = dynamic_api::<DynamicObject>(self.client.clone(), Some(self.namespace), resource);
         let params = PatchParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PatchParams::default() };
         let patched = api.patch(BOOTSTRAP, &params, &Patch::Merge(patch)).await;
         let action = format!("update {} {BOOTSTRAP}", resource.kind);
@@ -89,7 +90,7 @@ impl TargetCluster<'_> {
 
     /// Returns the object `bootstrap` of a kind of Flux. Fails if the cluster lacks that kind.
     pub async fn bootstrap(&self, resource: &ApiResource) -> Result<Option<Value>, String> {
-        let api = flux::api(self.client.clone(), Some(self.namespace), resource);
+        let api = dynamic_api::<DynamicObject>(self.client.clone(), Some(self.namespace), resource);
         let by_name = ListParams::default().fields(&format!("metadata.name={BOOTSTRAP}"));
         match api.list(&by_name).await.map_err(problem) {
             Ok(list) => Ok(list.into_iter().next().map(|object| json!(object))),
@@ -176,7 +177,7 @@ impl TargetCluster<'_> {
             ["/apiVersion", "/kind", "/metadata/name"].map(|pointer| text(pointer).unwrap_or_default());
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
-        (flux::api(self.client.clone(), text("/metadata/namespace"), &resource), kind, name)
+        (dynamic_api(self.client.clone(), text("/metadata/namespace"), &resource), kind, name)
     }
 
     /// Fails if the API server would refuse to apply `object`.
@@ -230,7 +231,8 @@ impl TargetCluster<'_> {
     pub async fn delivered_agent(&self) -> Result<Option<(Deployment, String)>, String> {
         let Some(agent) = self.get::<Deployment>(NAME).await? else { return Ok(None) };
         let Some(owner) = agent.labels().get("helm.toolkit.fluxcd.io/name").cloned() else { return Ok(None) };
-        let api = flux::api(self.client.clone(), Some(self.namespace), &flux::helm_releases());
+        let api =
+            dynamic_api::<DynamicObject>(self.client.clone(), Some(self.namespace), &flux::helm_releases());
         let found = api.get_opt(&owner).await;
         let found =
             found.map_err(|error| self.failed(&format!("read HelmRelease {owner}"), &error.into()))?;

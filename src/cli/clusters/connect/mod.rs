@@ -21,7 +21,7 @@ use solar_cluster::{Connection, explain};
 use solar_core::naming::identity::FLUX_NAMESPACE;
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
-use solar_terminal::warn;
+use solar_terminal::{warn, warning};
 
 pub use self::args::ConnectClusterArgs;
 use self::cluster::TargetCluster;
@@ -36,10 +36,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Prints progress. Standard output is left to the objects of `--dry-run`.
 fn note(text: &str) {
     warn(&escape::line(text));
-}
-
-fn warning(text: &str) {
-    note(&format!("warning: {text}"));
 }
 
 /// Connects the cluster.

@@ -5,6 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use clap::ValueEnum as _;
 use serde_json::{Map, Value, json};
 use solar_api::ConnectSettings;
+use solar_init::Image;
 
 use super::ConnectClusterArgs;
 use super::settings::{HIDDEN, Setting, Settings, as_taint};
@@ -91,17 +92,6 @@ pub(super) fn for_file(
     of_fields(fields(recorded).into_iter().chain(fields(&kept)))
 }
 
-/// Returns the merge patch that replaces `old` with `new`.
-pub(super) fn replacing(old: &Value, mut new: Value) -> Value {
-    if let (Some(old), Some(new)) = (old.as_object(), new.as_object_mut()) {
-        for (key, old) in old {
-            let value = replacing(old, new.remove(key).unwrap_or_default());
-            new.insert(key.clone(), value);
-        }
-    }
-    new
-}
-
 /// Parses the value of `setting` as its flag does, because any commit can write it.
 fn parse<T>(setting: Setting, text: &str, parser: fn(&str) -> Result<T, String>) -> Result<T, String> {
     parser(text).map_err(|why| format!("spec.connect.{} of the Target: {why}", setting.field()))
@@ -175,13 +165,13 @@ impl Settings {
             agent_node_selector: Some(self.agent.node_selector.iter().cloned().collect()),
             agent_may_read: Some(list(S::AgentMayRead)),
         });
+        let repository =
+            |of: &Self| of.image.clone().map(|it| Image::parse(&it).map_or(it, |image| image.repository));
         for &setting in Setting::value_variants().iter().filter(|it| !it.is_in(stated) && !it.is_given(args))
         {
             let is_own = match setting {
                 // An earlier version of the controller's image is no choice, and a rebuilt cluster should not get it.
-                S::AgentImage => {
-                    self.image.as_deref().map(repository) != defaults.image.as_deref().map(repository)
-                }
+                S::AgentImage => repository(self) != repository(defaults),
                 _ => self.differs(defaults, setting),
             };
             if !is_own {
@@ -190,12 +180,6 @@ impl Settings {
         }
         of_fields(all)
     }
-}
-
-/// Returns `image` without its tag and its digest.
-fn repository(image: &str) -> &str {
-    let name = image.split('@').next().unwrap_or(image);
-    name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(repository, _)| repository)
 }
 
 #[cfg(test)]
@@ -290,14 +274,12 @@ mod tests {
     }
 
     #[test]
-    fn a_file_keeps_what_git_is_ahead_with_and_a_patch_removes_the_rest() {
+    fn a_file_keeps_what_git_is_ahead_with() {
         let in_file = stated(json!({ "server": "https://next", "interval": "5s", "readOnly": true }));
         let recorded = stated(json!({ "server": "https://a", "interval": "9s", "permanent": true }));
         assert_eq!(
             json!(for_file(&in_file, &recorded, &args("--interval=9s --reset=read-only"))),
             json!({ "server": "https://next", "interval": "9s", "permanent": true })
         );
-        let patch = replacing(&json!({ "a": 1, "b": { "c": 1 } }), json!({ "b": { "d": 1 } }));
-        assert_eq!(patch, json!({ "a": null, "b": { "c": null, "d": 1 } }));
     }
 }

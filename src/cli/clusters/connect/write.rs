@@ -13,8 +13,8 @@ use solar_terminal::say;
 
 use super::plan::Plan;
 use super::settings::Setting;
-use super::{Job, POLL_INTERVAL, delivered, note, stated, target_file, warning};
-use crate::adapters::kubernetes::Problem;
+use super::{Job, POLL_INTERVAL, delivered, note, target_file, warning};
+use crate::adapters::kubernetes::{Problem, merge_difference};
 use crate::agent::flux;
 use crate::agent::token::{self, Token};
 use crate::cli::clusters::agent::account::yaml;
@@ -166,7 +166,8 @@ impl Job<'_> {
             }
             Some(stored) => {
                 let labels: BTreeMap<_, _> = self.args.label.iter().cloned().collect();
-                let connect = stated::replacing(&json!(stored.spec.connect), json!(plan.target.spec.connect));
+                let wanted = json!(plan.target.spec.connect);
+                let connect = merge_difference(&json!(stored.spec.connect), &wanted).unwrap_or(wanted);
                 let patch =
                     Patch::Merge(json!({ "metadata": { "labels": labels }, "spec": { "connect": connect } }));
                 let verb =
