@@ -31,7 +31,7 @@ use super::shared::explain::{Explain, status_change};
 use super::shared::finalizers::{protect, remove_own};
 use super::shared::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
 use super::shared::unreadable;
-use crate::adapters::kubernetes::{Expect, Namespaced};
+use crate::adapters::kubernetes::Namespaced;
 use crate::messages::release_binding::ReleaseBindingMessage;
 
 /// A kind of binding.
@@ -216,8 +216,7 @@ impl<K: Binding> Reconciler for BindingKind<K> {
                 return Ok(Action::requeue(until.duration_since(now)));
             }
         }
-        let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-        let written = write_status::<_, K, _>(ctx, expect, &stored_status, &status).await?;
+        let written = write_status::<_, K, _>(ctx, meta, &stored_status, &status).await?;
         ctx.memory().core.end();
         if let Some(written) = written {
             keep(ctx, &written);

@@ -147,7 +147,7 @@ async fn write_status(
     version: &CachedComponentVersion,
     status: &solar_api::ComponentVersionStatus,
 ) -> Result<(), ReconcileError> {
-    let expect = Expect { uid: &version.meta.uid, resource_version: Some(&version.meta.resource_version) };
+    let expect = Expect::unchanged(&version.meta);
     let written = ctx
         .app
         .api

@@ -148,7 +148,7 @@ async fn number_and_label(ctx: &Context<PackageKind>) -> Result<Action, Reconcil
             "labels": { LATEST_REVISION_LABEL: value },
             "annotations": { HIGHEST_REVISION_ANNOTATION: highest },
         } });
-        let expect = Expect { uid: &revision.meta.uid, resource_version: None };
+        let expect = Expect::same(&revision.meta.uid);
         let written = app.api.merge::<PackageRevision>(&revision.meta.name, expect, change).await?;
         let object = Arc::new(CachedPackageRevision::from(&written));
         ctx.memory().labelled = Some(PendingWrite::Present { object, since: app.now() });

@@ -87,8 +87,7 @@ impl Reconciler for ProfileKind {
             if profile::only_counts_more(&stored, &status) && are_more_coming() {
                 return failed.map(|()| Action::requeue(CHECK_AGAIN));
             }
-            let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-            let written = write_status::<_, Profile, _>(ctx, expect, &stored, &status).await?;
+            let written = write_status::<_, Profile, _>(ctx, meta, &stored, &status).await?;
             if let Some(written) = written {
                 keep(ctx, &written);
             }
@@ -251,13 +250,11 @@ async fn perform(ctx: &Context<ProfileBindingsKind>, step: BindingStep) -> Resul
             adopt::<ReleaseBinding, Profile>(app, binding, owner).await?;
         }
         BindingStep::Correct { binding, release, .. } => {
-            let expect = Expect { uid: &binding.uid, resource_version: Some(&binding.resource_version) };
             let change = json!({ "spec": { "releaseRef": { "name": &*release.name } } });
-            app.api.merge::<ReleaseBinding>(&binding.name, expect, change).await?;
+            app.api.merge::<ReleaseBinding>(&binding.name, Expect::unchanged(&binding), change).await?;
         }
         BindingStep::Delete { binding, .. } => {
-            let expect = Expect { uid: &binding.uid, resource_version: None };
-            app.api.delete::<ReleaseBinding>(&binding.name, expect).await?;
+            app.api.delete::<ReleaseBinding>(&binding.name, Expect::same(&binding.uid)).await?;
         }
     }
     Ok(())

@@ -150,7 +150,7 @@ async fn say_who_blocks<K: ProtectedKind>(
     if let Some(stored) = stored {
         let mut conditions = stored.clone();
         condition::set(&mut conditions, &condition, meta.generation, ctx.app.clock.wall());
-        let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
+        let expect = Expect::unchanged(meta);
         let (stored, wanted) = (Conditions { conditions: stored }, Conditions { conditions });
         match ctx.app.api.write_status::<K, _>(&ctx.key.object, expect, &stored, &wanted).await {
             // During an upgrade, the CRD may still lack the status, or the role the permission. The event is sufficient

@@ -31,7 +31,7 @@ use super::shared::explain::{Explain, status_change};
 use super::shared::failures::log_change;
 use super::shared::pending_writes::{ObjectMemory, catch_up, keep, observe, write_status};
 use super::shared::{signing, unreadable};
-use crate::adapters::kubernetes::{ApiError, Expect, Regarding};
+use crate::adapters::kubernetes::{ApiError, Regarding};
 use crate::messages::registry::CredentialsUsed;
 
 /// Time limit of a whole check.
@@ -134,8 +134,7 @@ async fn follow_signing_secret(
         let status = |signing_secret_version| RegistryStatus { signing_secret_version, ..Default::default() };
         let (old, new) = (status(registry.signing_secret_version.clone()), status(version));
         let meta = &registry.meta;
-        let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-        if let Some(written) = write_status::<_, Registry, _>(ctx, expect, &old, &new).await? {
+        if let Some(written) = write_status::<_, Registry, _>(ctx, meta, &old, &new).await? {
             keep(ctx, &written);
         }
     }
@@ -182,10 +181,9 @@ async fn report(
         ..RegistryStatus::default()
     };
     let meta = &registry.meta;
-    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
     let (old, new) =
         (status(&stored, registry.cause.clone()), status(&conditions, cause.and_then(|it| it.to_status())));
-    let written = write_status::<_, Registry, _>(ctx, expect, &old, &new).await?;
+    let written = write_status::<_, Registry, _>(ctx, meta, &old, &new).await?;
     if let Some(written) = written {
         keep(ctx, &written);
     }

@@ -17,7 +17,6 @@ use super::shared::app::App;
 use super::shared::error::ReconcileError;
 use super::shared::explain::{Explain, status_change};
 use super::shared::pending_writes::write_status;
-use crate::adapters::kubernetes::Expect;
 use crate::messages::render_artifact::ArtifactMessage;
 
 /// The actors of TargetReports.
@@ -49,9 +48,7 @@ impl Reconciler for TargetReportKind {
             app.actors.wake_for(&key, ReconcileReason::RelatedChange, Some(Self::KIND.into()));
         }
         if let Some(status) = plan.status {
-            let expect =
-                Expect { uid: &report.meta.uid, resource_version: Some(&report.meta.resource_version) };
-            write_status::<_, TargetReport, _>(ctx, expect, &report.status, &status).await?;
+            write_status::<_, TargetReport, _>(ctx, &report.meta, &report.status, &status).await?;
         }
         Ok(plan.silent_in.into())
     }

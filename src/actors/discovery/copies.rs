@@ -31,16 +31,10 @@ pub(super) async fn push(
     let artifact = Artifact::chart(config, tgz, &BTreeMap::new());
     let target = Repository::open(source.app, source.registry, repository).await?;
     let tag = format!("{COPY_TAG_PREFIX}{}", artifact.digest().as_str().trim_start_matches("sha256:"));
-    let digest =
-        source.app.patient_registry.push(&target.endpoint, repository, &tag, &artifact).await.map_err(
-            |error| {
-                let skip = target.skip(&error);
-                Skip {
-                    message: format!("The chart is a local blob, and has to be copied: {}", skip.message),
-                    ..skip
-                }
-            },
-        )?;
+    let digest = target.push(&tag, &artifact).await.map_err(|skip| Skip {
+        message: format!("The chart is a local blob, and has to be copied: {}", skip.message),
+        ..skip
+    })?;
     let (host, repository) = (target.endpoint.host, repository.to_owned());
     Ok((
         ImageReference { host, repository, digest: digest.to_string(), ..ImageReference::default() },

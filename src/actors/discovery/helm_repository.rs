@@ -8,8 +8,8 @@ use component_model::index::{self, IndexEntry, MAX_INDEX};
 use component_model::{ChartMetadata, MAX_CHART, PackagedChart};
 use oci_registry::{Artifact, Digest, File, OciErrorKind, Reference, chart_layer};
 use serde_json::json;
+use solar_api::HelmRepository;
 use solar_api::names::INDEX_DIGEST_ANNOTATION;
-use solar_api::{ComponentVersion, HelmRepository};
 use solar_core::access::host;
 use solar_core::charts::layout;
 use solar_core::component::package::Destination;
@@ -23,7 +23,6 @@ use url::Url;
 use super::objects::{self, Found};
 use super::source::{Repository, unavailable};
 use super::{copies, package};
-use crate::adapters::kubernetes::Expect;
 
 /// The entries of one chart, as the last download has shown them.
 #[derive(Debug)]
@@ -173,10 +172,7 @@ impl HelmChart<'_> {
         let repository = format!("{}/{}", to.registry.hostname.host, to.repository);
         let chart = json!({ "repository": repository, "insecure": to.registry.plain_http });
         let change = json!({ "spec": { "resources": { &existing.entrypoint.resource_name: chart } } });
-        let expect = Expect { uid: &existing.meta.uid, resource_version: None };
-        objects::write(app, app.api.merge::<ComponentVersion>(&existing.meta.name, expect, change))
-            .await
-            .map(drop)
+        objects::edit(app, &existing.meta, change).await.map(drop)
     }
 
     async fn restore(
@@ -261,10 +257,7 @@ impl HelmChart<'_> {
         let target = Repository::open(app, &to.registry, &to.repository).await?;
         let record =
             package::bind(app, ("ComponentVersion", self.component, self.component), to, &tag).await?;
-        app.patient_registry
-            .push(&target.endpoint, target.name, &tag, artifact)
-            .await
-            .map_err(|error| target.skip(&error))?;
+        target.push(&tag, artifact).await?;
         package::record_push(app, &record, artifact.digest()).await?;
         Ok(target)
     }

@@ -200,10 +200,9 @@ async fn report<K: Scanned>(ctx: &Context<DiscoveryKind<K>>, owner: &Owner) -> R
             .filter(|_| memory.replaced != meta.resource_version)
     };
     let Some((conditions, result)) = wanted else { return Ok(()) };
-    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
     let stored = json!({ "conditions": owner.conditions, "discovery": owner.state.status });
     let wanted = json!({ "conditions": conditions, "discovery": result });
-    app.api.write_status::<K, _>(&meta.name, expect, &stored, &wanted).await?;
+    app.api.write_status::<K, _>(&meta.name, Expect::unchanged(meta), &stored, &wanted).await?;
     ctx.memory().replaced = meta.resource_version.clone();
     announce::<K>(app, meta, condition::find(&owner.conditions, TYPE), &conditions);
     Ok(())

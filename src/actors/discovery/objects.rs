@@ -7,7 +7,7 @@ use component_model::ChartMetadata;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use oci_registry::image_layout::hex;
 use oci_registry::{Digest, Endpoint};
-use serde_json::json;
+use serde_json::{Value, json};
 use solar_api::conditions::tag_moved::{DIGEST_KEPT, TYPE};
 use solar_api::names::{
     AVAILABILITY_RECHECK_ANNOTATION, COMPONENT_LABEL, COMPONENT_VERSION_FINALIZER, DIGEST_LABEL,
@@ -19,7 +19,7 @@ use solar_api::{
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::discovery::{self, Change, Location, Scope, Skip, TagResult, names};
-use solar_core::naming::object::ObjectName;
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::reporting::condition::{self, Wanted, fit_text};
 
 use super::source::{Repository, unavailable};
@@ -232,6 +232,11 @@ pub(super) async fn create_version(
     Ok(())
 }
 
+/// Merges `change` into a version. Only its fields are written, so a newer status need not cause a conflict.
+pub(super) async fn edit(app: &App, version: &Meta, change: Value) -> Result<ComponentVersion, Skip> {
+    write(app, app.api.merge(&version.name, Expect::same(&version.uid), change)).await
+}
+
 /// Brings a discovered `version` in line with the `digest` that its tag has now.
 pub(super) async fn update(
     source: &Repository<'_>,
@@ -246,10 +251,7 @@ pub(super) async fn update(
                 return Ok(TagResult::Known);
             };
             let spec = json!({ "digest": digest.as_str(), "registry": source.endpoint.host, "namespace": prefix, "componentName": name });
-            // Only these fields are written, so a newer status need not cause a conflict.
-            let expect = Expect { uid: &meta.uid, resource_version: None };
-            write(app, app.api.merge::<ComponentVersion>(&meta.name, expect, json!({ "spec": spec })))
-                .await?;
+            edit(app, meta, json!({ "spec": spec })).await?;
             count("completed");
             Ok(TagResult::Known)
         }
@@ -275,7 +277,7 @@ pub(super) async fn note_move(
     } else {
         status.conditions.retain(|condition| condition.type_ != TYPE);
     }
-    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
+    let expect = Expect::unchanged(meta);
     write(app, app.api.write_status::<ComponentVersion, _>(&meta.name, expect, &stored, &status)).await?;
     Ok(if digest.is_some() { TagResult::Moved } else { TagResult::Known })
 }
@@ -288,8 +290,7 @@ pub(super) async fn note_index_digest(
 ) -> Result<(), Skip> {
     let change =
         json!({ "metadata": { "annotations": { solar_api::names::INDEX_DIGEST_ANNOTATION: digest } } });
-    let expect = Expect { uid: &version.meta.uid, resource_version: None };
-    write(app, app.api.merge::<ComponentVersion>(&version.meta.name, expect, change)).await.map(drop)
+    edit(app, &version.meta, change).await.map(drop)
 }
 
 /// Gives `version` the chart that was `found` at its tag, which has `digest` now. Revisions keep the earlier content.
@@ -310,14 +311,12 @@ pub(super) async fn replace_content(
         "metadata": { "labels": { DIGEST_LABEL: label(hex(digest)) }, "annotations": annotations },
         "spec": { "resources": resources, "digest": found.digest.as_ref().unwrap_or(digest).as_str() },
     });
-    let expect = Expect { uid: &version.meta.uid, resource_version: None };
-    let changed = write(app, app.api.merge::<ComponentVersion>(&version.meta.name, expect, change)).await?;
+    let changed = edit(app, &version.meta, change).await?;
     note_move(app, &CachedComponentVersion::from(&changed), None).await
 }
 
 /// Makes the actor of `version` check at once whether it is still available.
 pub(super) async fn request_check(app: &App, version: &CachedComponentVersion) -> Result<(), Skip> {
     let change = json!({ "metadata": { "annotations": { AVAILABILITY_RECHECK_ANNOTATION: app.clock.wall_exact().to_string() } } });
-    let expect = Expect { uid: &version.meta.uid, resource_version: None };
-    write(app, app.api.merge::<ComponentVersion>(&version.meta.name, expect, change)).await.map(drop)
+    edit(app, &version.meta, change).await.map(drop)
 }

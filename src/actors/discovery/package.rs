@@ -163,7 +163,7 @@ async fn report(
     let updated =
         wanted.and_then(|wanted| condition::updated(&stored, &[wanted], meta.generation, app.clock.wall()));
     let Some(conditions) = updated else { return Ok(()) };
-    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
+    let expect = Expect::unchanged(meta);
     app.api
         .merge_status::<Component>(&meta.name, expect, json!({ "conditions": conditions, "discovery": null }))
         .await?;
@@ -188,12 +188,7 @@ async fn delete_unused(
     let due = |since: &Moment| (*since + app.options.target.stale_grace).max(app.quiet_until());
     let is_due = |meta: &&Meta| due(&since[&meta.uid]) <= now;
     for meta in plan.unused_versions.iter().filter(is_due) {
-        app.api
-            .delete::<ComponentVersion>(
-                &meta.name,
-                Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) },
-            )
-            .await?;
+        app.api.delete::<ComponentVersion>(&meta.name, Expect::unchanged(meta)).await?;
     }
     for meta in plan.unused_bindings.iter().filter(is_due) {
         // The watch may not show a new version yet.
@@ -206,9 +201,7 @@ async fn delete_unused(
         {
             return Err(ReconcileError::Outdated(unseen));
         }
-        app.api
-            .delete::<RenderBinding>(&meta.name, Expect { uid: &meta.uid, resource_version: None })
-            .await?;
+        app.api.delete::<RenderBinding>(&meta.name, Expect::same(&meta.uid)).await?;
     }
     Ok(since.values().map(due).filter(|due| *due > now).min())
 }
@@ -279,10 +272,7 @@ async fn push_within(
     let record = bind(app, ("Component", component, revision), to, &tag).await?;
     refuse_other(head().await?)?;
     // Even if the tag has this chart, because the registry may have lost its layer.
-    app.patient_registry
-        .push(&target.endpoint, target.name, &tag, &artifact)
-        .await
-        .map_err(|error| target.skip(&error))?;
+    target.push(&tag, &artifact).await?;
     record_push(app, &record, artifact.digest()).await?;
 
     let found = Found::of_chart(&component.name, &target.endpoint, target.name, artifact.digest(), metadata);
@@ -377,10 +367,7 @@ pub(super) async fn record_push(
         chart_url: Some(record.address()),
         ..stored.clone()
     };
-    let (status, expect) = (
-        record.summarized(status, app.clock.wall()),
-        Expect { uid: &record.meta.uid, resource_version: None },
-    );
+    let (status, expect) = (record.summarized(status, app.clock.wall()), Expect::same(&record.meta.uid));
     write(app, app.api.write_status::<RenderArtifact, _>(&record.meta.name, expect, &stored, &status))
         .await
         .map(drop)

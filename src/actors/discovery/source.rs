@@ -4,7 +4,7 @@ use allowance::{Allowance, Exceeded};
 use bytes::Bytes;
 use component_model::{ChartMetadata, Invalid, locate};
 use oci_registry::{
-    Digest, Endpoint, LIST_LIMIT, Manifest, OciError, OciErrorKind, Reference, RegistryClient,
+    Artifact, Digest, Endpoint, LIST_LIMIT, Manifest, OciError, OciErrorKind, Reference, RegistryClient,
 };
 use solar_api::Registry;
 use solar_core::discovery::{Skip, SkipReason};
@@ -99,6 +99,12 @@ impl<'a> Repository<'a> {
         let reason = if error.is_transient() { SkipReason::Unreachable } else { SkipReason::Unavailable };
         let message = access::with_advice(self.app, error.to_string(), error, Some(&self.registry.meta.name));
         Skip { retry_after: error.retry_after(), ..Skip::new(reason, message) }
+    }
+
+    /// Pushes `artifact` to `tag`.
+    pub async fn push(&self, tag: &str, artifact: &Artifact) -> Result<Digest, Skip> {
+        let pushed = self.app.patient_registry.push(&self.endpoint, self.name, tag, artifact).await;
+        pushed.map_err(|error| self.skip(&error))
     }
 
     /// Like [`Self::skip`], for a list of tags or repositories.

@@ -11,19 +11,17 @@ use solar_core::naming::labels;
 use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
-    CachedPackageRevision, PACKAGE_REVISION, RenderedContent, content_hash, fit_conflicts, new_content,
-    pinned,
+    CachedPackageRevision, RenderedContent, content_hash, fit_conflicts, new_content, pinned,
 };
 use solar_core::render_task::{Fault, JobOutcome};
-use solar_core::reporting::event::NewEvent;
 use solar_core::reporting::{condition, escape};
 use solar_core::time::retry;
 
-use super::{Ctx, report};
+use super::{Ctx, report, warn};
 use crate::actors::package_revision::git::{self, Download, Fetched};
 use crate::actors::shared::error::{ReconcileError, package_job_failed};
 use crate::actors::shared::input::Work;
-use crate::adapters::kubernetes::{ApiError, Problem, Regarding};
+use crate::adapters::kubernetes::{ApiError, Problem};
 use crate::adapters::memory::{Need, Reservation};
 
 /// The event when files of a git repository are left out.
@@ -99,12 +97,7 @@ async fn from_git(
             skipped.len(),
             skipped.join(", ")
         );
-        let event = NewEvent {
-            warning: true,
-            reason: SKIPPED_EVENT,
-            note: condition::fit_text(&escape::line(&note), condition::MAX_NOTE),
-        };
-        ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
+        warn(ctx, revision, SKIPPED_EVENT, condition::fit_text(&escape::line(&note), condition::MAX_NOTE));
     }
     Ok(problem)
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use git_folder::{ErrorKind, Login, Source};
 use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt as _;
 use solar_api::names::GIT_CREDENTIALS_LABEL;
 use solar_api::{GitPackage, PackageRevision};
 use solar_core::naming::object::ObjectName;
@@ -50,13 +51,7 @@ fn refused(cause: String, may_pass: bool) -> Failure {
 
 /// Returns the credentials in a Secret that is labelled for git. Any other Secret of the namespace must stay secret.
 fn login(name: &ObjectName, secret: &Secret) -> Result<Login, String> {
-    if secret
-        .metadata
-        .labels
-        .as_ref()
-        .and_then(|labels| labels.get(GIT_CREDENTIALS_LABEL))
-        .is_none_or(|it| it != "true")
-    {
+    if secret.labels().get(GIT_CREDENTIALS_LABEL).is_none_or(|it| it != "true") {
         return Err(format!(
             "Secret {name} may not be used for git: give it the label {GIT_CREDENTIALS_LABEL}=true"
         ));

@@ -252,9 +252,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
                 let conflicts =
                     content.as_deref().map(|cached| cached.content.conflicts()).unwrap_or_default();
                 if !conflicts.is_empty() {
-                    let event =
-                        NewEvent { warning: true, reason: "UpgradeConflict", note: conflicts.join("; ") };
-                    ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
+                    warn(ctx, &revision, "UpgradeConflict", conflicts.join("; "));
                 }
                 let made_by = revision.object.spec.source.as_ref().map(source::creation_source);
                 report(ctx, &revision, &PackageProgress::Created, |status| {
@@ -566,14 +564,18 @@ async fn record_revision(
     let event = NewEvent { warning: false, reason: "Published", note };
     ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
     if let Some(note) = pinned::missing_in_manifest(&revision.object, number) {
-        let event = NewEvent { warning: true, reason: "NumberNotInManifest", note };
-        ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
+        warn(ctx, revision, "NumberNotInManifest", note);
     }
     Ok(())
 }
 
+fn warn(ctx: &Ctx, revision: &CachedPackageRevision, reason: &'static str, note: String) {
+    let event = NewEvent { warning: true, reason, note };
+    ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
+}
+
 fn expect(revision: &CachedPackageRevision) -> Expect<'_> {
-    Expect { uid: &revision.meta.uid, resource_version: Some(&revision.meta.resource_version) }
+    Expect::unchanged(&revision.meta)
 }
 
 /// Writes the status if it has changed. The first failure of a kind also gets a log line and an event.
@@ -592,7 +594,7 @@ async fn report(
     };
     let mut status = updated.unwrap_or_else(|| stored.clone());
     change(&mut status);
-    let written = write_status::<_, PackageRevision, _>(ctx, expect(revision), &stored, &status).await?;
+    let written = write_status::<_, PackageRevision, _>(ctx, &revision.meta, &stored, &status).await?;
     let Some(written) = written else { return Ok(()) };
     keep(ctx, &written);
     // Beside Porch, `Ready` belongs to Porch.
@@ -605,8 +607,7 @@ async fn report(
     if before != now
         && let Some(reason) = condition_type::PROBLEMS.into_iter().find(|reason| now == Some(reason))
     {
-        let event = NewEvent { warning: true, reason, note: message.to_owned() };
-        ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
+        warn(ctx, revision, reason, message.to_owned());
     }
     Ok(())
 }

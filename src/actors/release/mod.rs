@@ -178,12 +178,12 @@ async fn record(
     audit::log(app, plan.audit.iter().filter(|it| !logged.contains(it)));
     if plan.cursor_copy.as_deref() != release.cursor_copy.as_deref() {
         let change = json!({ "metadata": { "annotations": { ROLLOUT_ANNOTATION: plan.cursor_copy } } });
-        release =
-            keep(ctx, &app.api.merge::<Release>(&release.meta.name, unchanged(&release), change).await?);
+        let meta = &release.meta;
+        release = keep(ctx, &app.api.merge::<Release>(&meta.name, Expect::unchanged(meta), change).await?);
     }
     let Some(status) = &plan.status else { return Ok(()) };
     if let Some(written) =
-        write_status::<_, Release, _>(ctx, unchanged(&release), &release.status.get(), status).await?
+        write_status::<_, Release, _>(ctx, &release.meta, &release.status.get(), status).await?
     {
         keep(ctx, &written);
     }
@@ -192,10 +192,6 @@ async fn record(
         app.events.emit(Regarding::new(ReleaseKind::KIND, &release.meta), event.clone());
     }
     Ok(())
-}
-
-fn unchanged(release: &CachedRelease) -> Expect<'_> {
-    Expect { uid: &release.meta.uid, resource_version: Some(&release.meta.resource_version) }
 }
 
 /// Lets Targets take the revision as `decision` says. Its status must be stored, so that a restart finds the batch.

@@ -31,9 +31,8 @@ pub(super) async fn carry_out(
             .await
         }
         ReleaseStep::RequestLookup(component, request) => {
-            let expect = Expect { uid: &component.uid, resource_version: Some(&component.resource_version) };
             let change = json!({ "metadata": { "annotations": { RECONCILE_ANNOTATION: request } } });
-            app.api.merge::<Component>(&component.name, expect, change).await?;
+            app.api.merge::<Component>(&component.name, Expect::unchanged(&component), change).await?;
             Ok(())
         }
         ReleaseStep::AdoptVersion(version) => adopt::<ComponentVersion>(app, release, &version).await,
@@ -95,7 +94,7 @@ async fn create<K: Namespaced>(
 
 async fn adopt<K: Namespaced>(app: &App, release: &CachedRelease, meta: &Meta) -> Result<(), ReconcileError> {
     let owner = owned_by::<Release>(&release.meta.name, &release.meta.uid);
-    let expect = Expect { uid: &meta.uid, resource_version: None };
+    let expect = Expect::same(&meta.uid);
     app.api.merge::<K>(&meta.name, expect, json!({ "metadata": { "ownerReferences": [owner] } })).await?;
     Ok(())
 }
@@ -113,6 +112,6 @@ async fn replace<K: Namespaced>(
 }
 
 pub(super) async fn delete<K: Namespaced>(app: &App, meta: &Meta) -> Result<(), ReconcileError> {
-    app.api.delete::<K>(&meta.name, Expect { uid: &meta.uid, resource_version: None }).await?;
+    app.api.delete::<K>(&meta.name, Expect::same(&meta.uid)).await?;
     Ok(())
 }

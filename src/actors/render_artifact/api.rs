@@ -120,7 +120,7 @@ pub(super) async fn repin(
     registry: &ObjectName,
 ) -> Result<(), ReconcileError> {
     let Some(artifact) = known(ctx) else { return Ok(()) };
-    let expect = Expect { uid: &artifact.meta.uid, resource_version: Some(&artifact.meta.resource_version) };
+    let expect = Expect::unchanged(&artifact.meta);
     let change = refer_to_registry(&ctx.key.object.namespace, registry);
     let patched: RenderArtifact = ctx.app.api.merge(&ctx.key.object, expect, change).await?;
     keep_artifact(ctx, &patched);
@@ -131,7 +131,7 @@ pub(super) async fn delete_binding(
     ctx: &Context<RenderArtifactKind>,
     binding: &CachedRenderBinding,
 ) -> Result<(), ReconcileError> {
-    let expect = Expect { uid: &binding.meta.uid, resource_version: None };
+    let expect = Expect::same(&binding.meta.uid);
     let left = ctx.app.api.delete::<RenderBinding>(&binding.meta.name, expect).await?;
     match left {
         // Another controller's finalizer keeps it: it counts until it is gone.

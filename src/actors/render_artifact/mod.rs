@@ -286,8 +286,7 @@ async fn perform(ctx: &mut Context<RenderArtifactKind>, step: ArtifactStep) -> R
         }
         ArtifactStep::DeleteSelf => {
             let meta = &artifact.meta;
-            let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-            let left = ctx.app.api.delete::<RenderArtifact>(&meta.name, expect).await?;
+            let left = ctx.app.api.delete::<RenderArtifact>(&meta.name, Expect::unchanged(meta)).await?;
             keep_or_forget_artifact(ctx, left.and_then(Either::left).as_ref(), &meta.uid);
             Ok(())
         }

@@ -16,7 +16,7 @@ use super::memory::RenderArtifactKind;
 use crate::actors::shared::error::ReconcileError;
 use crate::actors::shared::failures::log_change;
 use crate::actors::shared::pending_writes;
-use crate::adapters::kubernetes::{Expect, Regarding};
+use crate::adapters::kubernetes::Regarding;
 
 pub(super) async fn write_status(
     ctx: &Context<RenderArtifactKind>,
@@ -24,17 +24,11 @@ pub(super) async fn write_status(
     wanted: &RenderArtifactStatus,
 ) -> Result<(), ReconcileError> {
     let wanted = artifact.summarized(wanted.clone(), ctx.app.clock.wall());
-    let expect = Expect { uid: &artifact.meta.uid, resource_version: Some(&artifact.meta.resource_version) };
-    let written =
-        pending_writes::write_status::<_, RenderArtifact, _>(ctx, expect, &artifact.status.get(), &wanted)
-            .await;
-    match written {
-        Ok(Some(written)) => {
-            log_cleanup(artifact, &wanted.conditions);
-            keep_artifact(ctx, &written);
-        }
-        Ok(None) => {}
-        Err(error) => return Err(error.into()),
+    let (meta, stored) = (&artifact.meta, artifact.status.get());
+    let written = pending_writes::write_status::<_, RenderArtifact, _>(ctx, meta, &stored, &wanted).await?;
+    if let Some(written) = written {
+        log_cleanup(artifact, &wanted.conditions);
+        keep_artifact(ctx, &written);
     }
     Ok(())
 }

@@ -158,7 +158,8 @@ async fn serve(
             match pushed(ctx, *ticket, digest, signatures.as_deref()).await {
                 Ok(()) => {
                     if let ArtifactMessage::Pushed { done, .. } = request.message {
-                        tell(done);
+                        // The job may have ended.
+                        let _ = done.send(());
                     }
                     Ok(())
                 }
@@ -177,11 +178,6 @@ async fn serve(
             Ok(())
         }
     }
-}
-
-/// Notifies the job. If it has ended, the notification is dropped.
-fn tell(done: oneshot::Sender<()>) {
-    let _ = done.send(());
 }
 
 async fn serve_bind(
@@ -353,8 +349,7 @@ async fn patch_binding(
     change: Value,
 ) -> Result<(), ReconcileError> {
     let meta = &binding.meta;
-    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-    let patched: RenderBinding = ctx.app.api.merge(&meta.name, expect, change).await?;
+    let patched: RenderBinding = ctx.app.api.merge(&meta.name, Expect::unchanged(meta), change).await?;
     keep_binding(ctx, &patched);
     Ok(())
 }

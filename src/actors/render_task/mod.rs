@@ -193,8 +193,7 @@ async fn check_owner(ctx: &Context<RenderTaskKind>, task: &CachedRenderTask) -> 
         // The watch is behind the API server.
         return Err(ReconcileError::Outdated(task.owner.clone()));
     }
-    let expect = Expect { uid: &task.meta.uid, resource_version: Some(&task.meta.resource_version) };
-    ctx.app.api.delete::<RenderTask>(&task.meta.name, expect).await?;
+    ctx.app.api.delete::<RenderTask>(&task.meta.name, Expect::unchanged(&task.meta)).await?;
     tracing::info!(task = %task.meta.name, owner = %task.owner, "deleted a RenderTask whose Target does not exist");
     Ok(())
 }
@@ -205,9 +204,8 @@ async fn save_status(
     status: &solar_api::RenderTaskStatus,
     event: Option<NewEvent>,
 ) -> Result<(), ReconcileError> {
-    let expect = Expect { uid: &task.meta.uid, resource_version: Some(&task.meta.resource_version) };
     let stored = task.status.get();
-    let written = write_status::<_, RenderTask, _>(ctx, expect, &stored, status).await?;
+    let written = write_status::<_, RenderTask, _>(ctx, &task.meta, &stored, status).await?;
     if let Some(written) = written {
         let (before, now) =
             (render_task::failure(&stored.conditions), render_task::failure(&status.conditions));

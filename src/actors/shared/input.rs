@@ -66,7 +66,7 @@ impl Work<'_> {
 
     async fn note<K: Namespaced>(self, app: &App, uid: &str, annotations: Value) {
         let change = json!({ "metadata": { "annotations": annotations } });
-        let expect = Expect { uid, resource_version: None };
+        let expect = Expect::same(uid);
         if let Err(error) =
             persistently(|| app.api.merge::<PartialObjectMeta<K>>(self.object, expect, change.clone())).await
         {

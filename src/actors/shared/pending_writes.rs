@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use object_actors::{Context, Reconciler};
 use serde::Serialize;
-use solar_core::naming::object::ObjectName;
+use solar_core::naming::object::{Meta, ObjectName};
 use solar_core::store::cache::HasTable;
 use solar_core::store::pending::{PendingWrite, is_overdue, settle};
 
@@ -121,13 +121,13 @@ where
     cached
 }
 
-/// Writes the difference between two statuses of the actor's own object, as [`Api::write_status`] does. The watch event
-/// for this write does not wake the actor.
+/// Writes the difference between two statuses of the actor's own object, as [`Api::write_status`] does, unless it
+/// has changed since `meta` was read. The watch event for this write does not wake the actor.
 ///
 /// [`Api::write_status`]: crate::adapters::kubernetes::Api::write_status
 pub async fn write_status<A, K, S>(
     ctx: &Context<A>,
-    expect: Expect<'_>,
+    meta: &Meta,
     stored: &S,
     wanted: &S,
 ) -> Result<Option<K>, ApiError>
@@ -136,8 +136,8 @@ where
     K: Namespaced,
     S: Serialize + Sync,
 {
-    let written = ctx.app.api.write_status::<K, S>(&ctx.key.object, expect, stored, wanted).await;
-    let written = written.inspect_err(|error| report_unwritten(&ctx.app, &ctx.key.object, expect, error))?;
+    let written = ctx.app.api.write_status::<K, S>(&meta.name, Expect::unchanged(meta), stored, wanted).await;
+    let written = written.inspect_err(|error| report_unwritten(&ctx.app, meta, error))?;
     if let Some(version) = written.as_ref().and_then(|written| written.meta().resource_version.as_deref()) {
         ctx.wrote_status(version);
         ctx.app.observed.wrote(kind_name::<K>(), &ctx.key.object.namespace, version);
@@ -146,19 +146,14 @@ where
 }
 
 /// Reports a refused status with an event and to the debug pages, because no condition can.
-fn report_unwritten(app: &App, name: &ObjectName, expect: Expect<'_>, error: &ApiError) {
-    let refusal = ReconcileError::Api(error.clone()).redacted().refusal();
-    let (Some(message), Some(version)) = (refusal, expect.resource_version) else { return };
+fn report_unwritten(app: &App, meta: &Meta, error: &ApiError) {
+    let Some(message) = ReconcileError::Api(error.clone()).redacted().refusal() else { return };
     let message = format!("The status is outdated, because it cannot be written: {message}");
-    let regarding = Regarding {
-        kind: error.kind,
-        name: name.clone(),
-        uid: expect.uid.into(),
-        resource_version: Some(version.into()),
-    };
+    let version = &*meta.resource_version;
+    let regarding = Regarding { resource_version: Some(version.into()), ..Regarding::new(error.kind, meta) };
     app.events.emit(regarding, NewEvent { warning: true, reason: STATUS_NOT_WRITTEN, note: message.clone() });
     app.observed.status_refused(
-        Object::new(error.kind, name),
+        Object::new(error.kind, &meta.name),
         Unwritten { resource_version: version.into(), message },
     );
 }

@@ -88,7 +88,6 @@ pub async fn set_mark(
     artifact: &CachedRenderArtifact,
     mark: &Mark,
 ) -> Result<RenderArtifact, ApiError> {
-    let expect = Expect { uid: &artifact.meta.uid, resource_version: None };
     let change = json!({ "metadata": { "annotations": { REPLACED_ANNOTATION: mark.to_string() } } });
-    app.api.merge(&artifact.meta.name, expect, change).await
+    app.api.merge(&artifact.meta.name, Expect::same(&artifact.meta.uid), change).await
 }

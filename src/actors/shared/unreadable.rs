@@ -17,8 +17,10 @@ where
     let found = ctx.app.cache.read().unreadable.get(kind_name::<K>(), &ctx.key.object).cloned();
     let Some(object) = found else { return Ok(false) };
     if let Some(status) = object.wanted_status(ctx.app.clock.wall()) {
-        let expect = Expect { uid: &object.meta.uid, resource_version: Some(&object.meta.resource_version) };
-        ctx.app.api.merge_status::<K>(&ctx.key.object, expect, json!(status)).await?;
+        ctx.app
+            .api
+            .merge_status::<K>(&ctx.key.object, Expect::unchanged(&object.meta), json!(status))
+            .await?;
     }
     Ok(true)
 }

@@ -403,9 +403,8 @@ async fn write_status(
     target: &CachedTarget,
     status: &solar_api::TargetStatus,
 ) -> Result<Option<Arc<CachedTarget>>, ReconcileError> {
-    let expect = Expect { uid: &target.meta.uid, resource_version: Some(&target.meta.resource_version) };
     let stored = target.status.get();
-    let written = pending_writes::write_status::<_, Target, _>(ctx, expect, &stored, status).await?;
+    let written = pending_writes::write_status::<_, Target, _>(ctx, &target.meta, &stored, status).await?;
     ctx.memory().core.status_written();
     if written.is_some() {
         let before = targets::failure(&stored.conditions).map(|failure| failure.reason.as_str());

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use futures::TryFutureExt as _;
 use kube::api::ObjectMeta;
 use object_actors::Context;
 use serde_json::json;
@@ -235,22 +236,13 @@ pub(super) async fn request_render(
     uid: &str,
     request: &str,
 ) -> Result<Done, ReconcileError> {
-    let action = RecentAction::RequestRender(uid.into(), request.into());
-    if !begin(ctx, action.clone()) {
-        return Ok(Done::Before);
-    }
-    let expect = Expect { uid, resource_version: None };
     // Replaces the trace of the last attempt, too.
     let annotations =
         json!({ RENDER_REQUEST_ANNOTATION: request, TRACE_PARENT_ANNOTATION: traces::current_parent() });
     let change = json!({ "metadata": { "annotations": annotations } });
-    match ctx.app.api.merge::<RenderTask>(&ctx.key.object.sibling(name.clone()), expect, change).await {
-        Ok(_) => Ok(Done::Now),
-        Err(error) => {
-            ctx.memory().core.requests.failed(&action);
-            Err(error.into())
-        }
-    }
+    let name = ctx.key.object.sibling(name.clone());
+    let merge = ctx.app.api.merge::<RenderTask>(&name, Expect::same(uid), change).map_ok(|_| Done::Now);
+    once(ctx, RecentAction::RequestRender(uid.into(), request.into()), merge.err_into()).await
 }
 
 pub(super) async fn adopt_task(
@@ -259,19 +251,10 @@ pub(super) async fn adopt_task(
     name: &Arc<str>,
     uid: &str,
 ) -> Result<Done, ReconcileError> {
-    let action = RecentAction::Adopt(uid.into());
-    if !begin(ctx, action.clone()) {
-        return Ok(Done::Before);
-    }
     let name = ctx.key.object.sibling(name.clone());
     let owner = (&target.meta.name, &*target.meta.uid);
-    match adopt::<RenderTask, Target>(&ctx.app, (&name, uid), owner).await {
-        Ok(_) => Ok(Done::Now),
-        Err(error) => {
-            ctx.memory().core.requests.failed(&action);
-            Err(error)
-        }
-    }
+    let adopt = adopt::<RenderTask, Target>(&ctx.app, (&name, uid), owner).map_ok(|_| Done::Now);
+    once(ctx, RecentAction::Adopt(uid.into()), adopt).await
 }
 
 pub(super) async fn delete_task(
@@ -279,17 +262,26 @@ pub(super) async fn delete_task(
     name: &Arc<str>,
     uid: &str,
 ) -> Result<Done, ReconcileError> {
-    if !begin(ctx, RecentAction::Delete(uid.into())) {
+    let name = ctx.key.object.sibling(name.clone());
+    let delete = async {
+        match ctx.app.api.delete::<RenderTask>(&name, Expect::same(uid)).await {
+            Ok(Some(_)) => Ok(Done::Now),
+            // It is already gone. A conflict means that another task has the name by now.
+            Ok(None) | Err(ApiError { problem: Problem::Conflict, .. }) => Ok(Done::Before),
+            Err(error) => Err(error.into()),
+        }
+    };
+    once(ctx, RecentAction::Delete(uid.into()), delete).await
+}
+
+/// Sends the `request` for `action`, unless that was just done. A failed request does not count as done.
+async fn once(
+    ctx: &Context<TargetKind>,
+    action: RecentAction,
+    request: impl Future<Output = Result<Done, ReconcileError>>,
+) -> Result<Done, ReconcileError> {
+    if !begin(ctx, action.clone()) {
         return Ok(Done::Before);
     }
-    let expect = Expect { uid, resource_version: None };
-    match ctx.app.api.delete::<RenderTask>(&ctx.key.object.sibling(name.clone()), expect).await {
-        Ok(Some(_)) => Ok(Done::Now),
-        // It is already gone. A conflict means that another task has the name by now.
-        Ok(None) | Err(ApiError { problem: Problem::Conflict, .. }) => Ok(Done::Before),
-        Err(error) => {
-            ctx.memory().core.requests.failed(&RecentAction::Delete(uid.into()));
-            Err(error.into())
-        }
-    }
+    request.await.inspect_err(|_| ctx.memory().core.requests.failed(&action))
 }
