@@ -122,6 +122,11 @@ impl Published<'_> {
     fn download(&self) -> Option<GitLock> {
         source::git(self.revision).and_then(|_| self.lock())
     }
+
+    fn is_one_package_with(&self, other: &Published<'_>) -> bool {
+        let (own, other) = (&self.revision.spec, &other.revision.spec);
+        own.repository == other.repository && own.package_name == other.package_name
+    }
 }
 
 /// Refuses an upgrade whose merge would take upstream changes for local ones, or the other way round.
@@ -129,22 +134,26 @@ fn check_upstreams(old: &Published<'_>, new: &Published<'_>, current: &Published
     let name = |it: &Published<'_>| it.revision.metadata.name.clone().unwrap_or_default();
     let lock = current.lock().ok_or("the Kptfile of currentPackage has no upstreamLock")?;
     let folder = |it: &GitLock| it.directory.trim_matches('/').to_owned();
-    let (own, next, download) = (upstream(old), upstream(new), old.download());
+    let (own, download) = (upstream(old), old.download());
     // Porch writes the address of a repository in place of its name, and may put a folder before the package.
-    let is_revision = (lock.repo == own.repo || lock.repo.contains(':'))
+    // The number of a download says nothing about a tag in git.
+    let is_revision = (lock.repo == own.repo || lock.repo.contains(':') && download.is_none())
         && format!("/{}", lock.ref_).ends_with(&format!("/{}", own.reference));
-    // A download may have been edited, so `current` cannot be its own base.
-    let is_commit = |it: &GitLock| it.commit == lock.commit && folder(it) == folder(&lock);
-    if !is_revision && (name(old) == name(current) || !download.as_ref().is_some_and(is_commit)) {
-        let GitLock { ref_, repo, .. } = lock;
+    let is_commit =
+        download.as_ref().is_some_and(|it| it.commit == lock.commit && folder(it) == folder(&lock));
+    let (GitLock { ref_, repo, commit, .. }, base) = (lock, name(old));
+    if !is_revision && !is_commit {
+        return Err(format!("currentPackage is from `{ref_}` in `{repo}`, not from oldUpstream `{base}`"));
+    }
+    if !is_revision && old.is_one_package_with(current) {
         return Err(format!(
-            "currentPackage is from `{ref_}` in `{repo}`, not from oldUpstream `{}`",
-            name(old)
+            "oldUpstream `{base}` may have the edits of currentPackage. Download commit `{commit}` as a package of its own, and name that"
         ));
     }
-    let place = |it: GitLock| (folder(&it), it.repo);
-    let is_same_folder = download.is_some() && download.map(place) == new.download().map(place);
-    if !is_same_folder && (own.repo, own.directory) != (next.repo, next.directory) {
+    let is_same = download.zip(new.download()).map_or(old.is_one_package_with(new), |(from, to)| {
+        folder(&from) == folder(&to) && (from.repo == to.repo || old.is_one_package_with(new))
+    });
+    if !is_same {
         return Err(format!("newUpstream `{}` is of another package than oldUpstream", name(new)));
     }
     Ok(())

@@ -1367,6 +1367,10 @@ fn an_upgrade_starts_from_what_the_lock_names_and_stays_in_that_package() {
         ("gitnext-1", locked(url, "web", "v2", "def")),
         ("gitdb-1", locked(url, "db", "v1", "abc")),
         ("gitshop-1", locked(url, "/web", "main", "abc")),
+        ("gitshop-2", locked(url, "/web", "main", "abc")),
+        ("git-3", locked(url, "db", "v3", "fed")),
+        ("git-4", locked("https://git.example/mirror", "web", "v4", "fed")),
+        ("gittagged-1", locked(url, "web", "git/v2", "abc")),
     ]
     .into_iter()
     .map(|(name, kptfile)| {
@@ -1389,7 +1393,12 @@ fn an_upgrade_starts_from_what_the_lock_names_and_stays_in_that_package() {
         (["till-1", "web-2", "shop-1"], "not from oldUpstream"),
         (["git-2", "git-2", "gitshop-1"], "not from oldUpstream"),
         (["gitdb-1", "git-2", "gitshop-1"], "not from oldUpstream"),
-        (["gitshop-1", "git-2", "gitshop-1"], "not from oldUpstream"),
+        (["git-1", "git-2", "gittagged-1"], ""),
+        (["git-2", "git-4", "gittagged-1"], "not from oldUpstream"),
+        (["gitshop-1", "git-2", "gitshop-1"], "Download commit `abc` as a package of its own"),
+        (["gitshop-1", "git-2", "gitshop-2"], "Download commit `abc` as a package of its own"),
+        (["git-1", "git-3", "gitshop-1"], "is of another package"),
+        (["git-1", "git-4", "gitshop-1"], ""),
         (["web-1", "web-2", "db-1"], "has no upstreamLock"),
         (["web-1", "db-1", "shop-1"], "newUpstream `db-1` is of another package"),
         (["web-1", "web-1-other", "shop-1"], "is of another package"),
