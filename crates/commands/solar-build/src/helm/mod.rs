@@ -94,17 +94,38 @@ pub(crate) fn files(
     if errors.is_empty() { Ok(files) } else { Err(faults(errors)) }
 }
 
-/// Returns whether a document of a template is a Secret whose data is written out. Data with actions comes from elsewhere.
+/// Returns whether a document of a template is a Secret that spells out all its data, or a password.
 fn has_literal_secret(template: &str) -> bool {
     // An action that ends a block prints nothing.
     let lines = template.lines().filter(|it| it.trim_matches(['{', '}', '-', ' ']) != "end");
-    let mut lines = lines.skip_while(|it| !it.starts_with("data:") && !it.starts_with("stringData:"));
-    let is_inner = |it: &&str| !it.starts_with(char::is_alphabetic);
-    let data = lines.next().into_iter().chain(lines.take_while(is_inner)).collect::<Vec<_>>().join("\n");
-    template.lines().any(|line| line.trim_end() == "kind: Secret")
-        && !data.contains("{{")
-        && solar_input::objects(&format!("apiVersion: v1\nkind: Secret\n{data}"))
-            .is_ok_and(|all| all.iter().any(objects::is_filled_secret))
+    let is_start = |it: &&str| it.starts_with("data:") || it.starts_with("stringData:");
+    let is_data = |it: &&str| is_start(it) || !it.starts_with(char::is_alphabetic);
+    let data = lines.skip_while(|it| !is_start(it)).take_while(is_data).collect::<Vec<_>>().join("\n");
+    if !template.lines().any(|line| line.trim_end() == "kind: Secret") {
+        return false;
+    }
+    if data.contains("{{") {
+        // Deeper lines belong to a file within an entry.
+        let entries = data.lines().filter(|it| it.starts_with(' ')).filter_map(|it| it.split_once(": "));
+        let depth = |key: &str| key.len() - key.trim_start().len();
+        let top = entries.clone().map(|it| depth(it.0)).min();
+        return entries.filter(|it| Some(depth(it.0)) == top).any(|(key, value)| is_password(key, value));
+    }
+    solar_input::objects(&format!("apiVersion: v1\nkind: Secret\n{data}"))
+        .is_ok_and(|all| all.iter().any(objects::is_filled_secret))
+}
+
+/// Returns whether an entry in a template spells out a password. Public charts only spell out settings, such as `type: helm`.
+fn is_password(key: &str, value: &str) -> bool {
+    // An action that starts with a text, such as `{{ "sesame" | b64enc }}`, prints that text.
+    let text = value.split_once("{{").map_or(value.trim_matches(['"', '\'', ' ']), |(_, action)| {
+        let quoted = action.trim_start_matches(['-', ' ']).strip_prefix('"');
+        quoted.and_then(|it| it.split('"').next()).unwrap_or_default()
+    });
+    ["pass", "password", "secret", "token", "key"].iter().any(|it| key.to_lowercase().ends_with(it))
+        && !key.contains('#')
+        && !text.starts_with(['|', '>', '#', '$', '/'])
+        && !["", "~", "null", "true", "false", "yes", "no"].contains(&text)
 }
 
 /// Returns whether Helm can make objects of the file `path` in a chart or in one of its dependencies.
@@ -317,6 +338,30 @@ mod tests {
             );
             assert_eq!(super::has_literal_secret(&template), expected, "{rest}");
             assert!(!super::has_literal_secret(&template.replace("Secret", "ConfigMap")));
+        }
+    }
+
+    #[test]
+    fn beside_an_action_only_a_password_is_readable() {
+        for (rest, expected) in [
+            ("  password: sesame", true),
+            ("  API_KEY: \"sesame\"", true),
+            ("  password: {{ \"sesame\" | b64enc }}", true),
+            ("stringData:\n  token: sesame", true),
+            ("  type: helm", false),
+            ("  secretName: other", false),
+            ("  PASSWORD_FILE: password.txt", false),
+            ("  ALLOW_EMPTY_PASSWORD: \"yes\"", false),
+            ("  password: \"\"", false),
+            ("  password: {{ \"\" | b64enc }}", false),
+            ("  password: {{ default \"MISSING\" .Values.password | b64enc }}", false),
+            ("  token: prefix-{{ .Values.token }}", false),
+            ("  # password: example", false),
+            ("  tls.key: |\n    {{ .Values.key }}", false),
+            ("  config: |\n    key: name", false),
+        ] {
+            let template = format!("kind: Secret\ndata:\n  host: {{{{ .Release.Name }}}}-db\n{rest}\n");
+            assert_eq!(super::has_literal_secret(&template), expected, "{rest}");
         }
     }
 }
