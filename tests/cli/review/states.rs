@@ -468,3 +468,34 @@ fn the_deletion_of_a_manifest_for_which_apply_has_spared_its_object_is_a_doubt()
         plan(&repository, "--fail-on doubt").is(1, &["loses the manifest of Release web"]);
     }
 }
+
+#[test]
+fn a_number_in_a_patch_for_userdata_must_print_as_it_is_written() {
+    let Some(repository) = fleet() else { return };
+    repository.write("fleet/sites/bonn.yaml", super::target("bonn", json!({}), json!({ "store": 1 })));
+    let merge = "{apiVersion: solar.opendefense.cloud/v1alpha1, kind: Target, metadata: {name: bonn}, \
+                 spec: {userdata: {store: 0123}}}";
+    let operation = "- {op: add, path: /spec/userdata/store, value: 0123}";
+    for (field, source, text) in [
+        ("patches", "patch", merge),
+        ("patches", "patch", operation),
+        ("patches", "path", operation),
+        ("patchesJson6902", "path", operation),
+    ] {
+        let write = |text: &str| {
+            let target = json!({ "group": "solar.opendefense.cloud", "version": "v1alpha1", "kind": "Target", "name": "bonn" });
+            let patch =
+                json!({ "target": target, source: if source == "path" { "patch.yaml" } else { text } });
+            let kustomization = json!({ "resources": ["bonn.yaml"], field: [patch] });
+            repository.write("fleet/sites/kustomization.yaml", kustomization.to_string());
+            if source == "path" {
+                repository.write("fleet/sites/patch.yaml", text);
+            }
+        };
+        write(text);
+        repository.commit("Add the store");
+        plan(&repository, "").is(2, &["fleet/sites/kustomization.yaml", "put it in quotes"]);
+        write(&text.replace("0123", "'0123'"));
+        plan(&repository, "--fail-on error").is(0, &[]);
+    }
+}

@@ -11,6 +11,8 @@ use crate::root::Root;
 
 pub(crate) struct Context<'a> {
     pub root: Root,
+    /// Whether it builds an earlier commit, which may have been applied in spite of its mistakes.
+    pub is_earlier: bool,
     pub programs: &'a Programs,
     pub access: Access<'a>,
     pub dependencies: helm::Dependencies,
@@ -24,7 +26,7 @@ pub(crate) struct Context<'a> {
 impl<'a> Context<'a> {
     pub fn new(root: Root, programs: &'a Programs, access: Access<'a>) -> Self {
         let (dependencies, values_files, used, warnings) = Default::default();
-        Self { root, programs, access, dependencies, values_files, used, warnings }
+        Self { root, is_earlier: false, programs, access, dependencies, values_files, used, warnings }
     }
 
     pub fn warn(&self, warning: String) {

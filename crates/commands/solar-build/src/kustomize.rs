@@ -18,8 +18,8 @@ use crate::{check, sops};
 
 /// The names that a kustomization can have.
 pub(crate) const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
-/// The fields whose files have objects.
-const WITH_OBJECTS: [&str; 3] = ["resources", "patches", "patchesStrategicMerge"];
+/// The fields whose files have objects or patches.
+const WITH_OBJECTS: [&str; 4] = ["resources", "patches", "patchesJson6902", "patchesStrategicMerge"];
 
 /// What a path in a kustomization leads to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -238,6 +238,12 @@ impl Walk<'_> {
                 self.found.errors.push(format!(
                     "{file}: helmCharts needs a plugin of kustomize: give each chart a Release of its own"
                 ));
+            }
+            if !self.context.is_earlier {
+                let entries = WITH_OBJECTS.into_iter().flat_map(|it| fields(kustomization, it));
+                let patches = entries.flat_map(|it| fields(it, "patch")).filter_map(Value::as_str);
+                let mistakes = patches.filter_map(|it| solar_input::check_separators(it).err());
+                self.found.errors.extend(mistakes.map(|why| format!("{file}: in a patch, {why}")));
             }
             for (field, role, path) in paths(kustomization) {
                 let plugins_of = match role {

@@ -118,7 +118,7 @@ pub fn build(sources: &Sources, options: &Options<'_>, access: Access<'_>) -> Bu
         Ok(opened) => opened,
         Err(why) => return BuildResult::failed(why),
     };
-    let context = Context::new(root, &programs, access);
+    let context = Context { is_earlier: options.commit.is_some(), ..Context::new(root, &programs, access) };
     let top = options.commit.map(Commit::top).or(checkout.as_ref().map(|it| &*it.top));
     let mut finder = Finder::new(&context.root, top);
     let objects = build_all(&context, &mut finder, sources, options, checkout.as_ref());

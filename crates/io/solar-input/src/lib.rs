@@ -12,7 +12,6 @@ use std::path::Path;
 use kyaml::ParseError;
 use serde_json::Value;
 
-use self::own_kinds::OWN_GROUP;
 use self::yaml::Joined;
 
 /// The largest file, in bytes.
@@ -109,7 +108,7 @@ pub fn strict_objects(text: &str) -> Result<Vec<Value>, String> {
 
 /// Refuses what [`written_objects`] refuses beyond [`objects`], in a file that another program reads. All other faults are left to that program.
 pub fn check_separators(text: &str) -> Result<(), String> {
-    let may_repeat = text.contains(OWN_GROUP)
+    let may_repeat = own_kinds::may_be_in(text)
         || text.split("\n---").any(|it| it.lines().filter(|line| line.starts_with("kind:")).count() > 1);
     if may_repeat && documents(text).is_ok() { written_objects(text).map(drop) } else { Ok(()) }
 }

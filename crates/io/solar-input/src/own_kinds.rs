@@ -9,7 +9,14 @@ use kyaml::{Kind, Node};
 use serde_json::value::RawValue;
 
 /// How the `apiVersion` of these objects begins.
-pub(super) const OWN_GROUP: &str = "solar.opendefense.cloud/";
+const OWN_GROUP: &str = "solar.opendefense.cloud/";
+/// How the `path` of a JSON patch for `userdata` begins.
+const USERDATA: &str = "/spec/userdata";
+
+/// Returns whether `text` may have one of these objects, or a patch for one.
+pub(super) fn may_be_in(text: &str) -> bool {
+    text.contains(OWN_GROUP) || text.contains(USERDATA)
+}
 
 /// Returns the outermost such objects within `node`.
 fn objects(node: &Node) -> Vec<&Node> {
@@ -44,23 +51,26 @@ fn misprinted<'a>(node: &'a Node, anchors: &mut BTreeSet<&'a str>) -> Option<&'a
 fn mistake(root: &Node) -> Option<(u32, String)> {
     let mut anchors = BTreeSet::new();
     misprinted(root, &mut anchors);
-    objects(root).into_iter().find_map(|object| {
-        if let Some(key) = repeated_key(object) {
-            return Some((key.line, format!("`{}` is set twice: join the two", key.value)));
-        }
-        let number = misprinted(object.at(&["spec", "userdata"])?, &mut anchors)?;
-        Some((
-            number.line,
-            "a number in spec.userdata would not print as it is written: put it in quotes".to_owned(),
-        ))
-    })
+    let own = objects(root);
+    if let Some(key) = own.iter().copied().find_map(repeated_key) {
+        return Some((key.line, format!("`{}` is set twice: join the two", key.value)));
+    }
+    let operations = root.content.iter().filter(|it| it.get("op").is_some());
+    let patched = operations.filter(|it| it.get("path").is_some_and(|path| path.value.starts_with(USERDATA)));
+    let written = own.iter().filter_map(|it| it.at(&["spec", "userdata"]));
+    let mut values = written.chain(patched.filter_map(|it| it.get("value")));
+    let number = values.find_map(|it| misprinted(it, &mut anchors))?;
+    Some((
+        number.line,
+        "a number in spec.userdata would not print as it is written: put it in quotes".to_owned(),
+    ))
 }
 
 /// Leaves errors of syntax to the caller. JSON is read as YAML, whose parser keeps repeated keys and the text of numbers.
 pub(super) fn check(text: &str) -> Result<(), String> {
     let json: Result<Vec<&RawValue>, _> = serde_json::Deserializer::from_str(text).into_iter().collect();
     let parts = json.map_or_else(|_| vec![text], |all| all.into_iter().map(RawValue::get).collect());
-    for part in parts.into_iter().filter(|it| it.contains(OWN_GROUP)) {
+    for part in parts.into_iter().filter(|it| may_be_in(it)) {
         if let Some((line, why)) = kyaml::parse(part).iter().flatten().find_map(|it| mistake(&it.root)) {
             let before = text[..text.find(part).unwrap_or_default()].matches('\n').count();
             return Err(format!("line {}: {why}", before + line as usize));
@@ -138,6 +148,12 @@ mod tests {
             ("---\r\n{OWN,\r\n spec: {userdata: {a: 010}}}\r\n", Some("line 3")),
             (json, Some("line 3")),
             ("{OWN, spec: {userdata: {a: 1}, values: {mode: 0644, OWN, spec: {userdata: {a: 010}}}}}", None),
+            ("- {op: test}\n- {op: add, path: /spec/userdata/a, value: 010}", Some("line 2")),
+            ("[{\"op\": \"add\", \"path\": \"/spec/userdata\", \"value\": {\"a\": 1.10}}]", Some("line 1")),
+            (
+                "- {op: add, path: /spec/userdata/a, value: '010'}\n- {op: add, path: /spec/values/a, value: 010}",
+                None,
+            ),
             ("{OWN}\n---\n{apiVersion: example.com/v1, spec: {userdata: {a: 010}}}", None),
         ] {
             let text = text.replace("OWN", OWN);
