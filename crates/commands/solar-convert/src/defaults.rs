@@ -60,8 +60,8 @@ impl Defaults {
         is_set(&self.spec["rollout"]["stages"])
     }
 
-    /// Returns what the file means for the Releases of the `moving` applications.
-    pub fn entries(&self, moving: &[&Application<'_>], options: &Options) -> Entries {
+    /// Returns what the file means for the Releases of the `moving` applications. If `is_shared`, only its stages keep clusters apart.
+    pub fn entries(&self, moving: &[&Application<'_>], is_shared: bool, options: &Options) -> Entries {
         let mut entries = Entries::new();
         let mut add = |what: String, item: &str| entries.entry(what).or_default().insert(item.to_owned());
         for (field, value) in fields(&self.spec) {
@@ -82,15 +82,18 @@ impl Defaults {
                 add("The Releases get these fields from it".to_owned(), &field);
             }
         }
-        if let Some(canary) = options.canary.as_ref().filter(|_| self.has_stages() && !moving.is_empty()) {
+        if self.has_stages() && !moving.is_empty() && (is_shared || options.canary.is_some()) {
             let selector = &self.spec["rollout"]["stages"][0]["targetSelector"];
             let labels = selector["matchLabels"].as_object().into_iter().flatten();
             let mut needed: BTreeSet<_> =
                 labels.map(|(key, value)| format!("{key}={}", text(value))).collect();
             needed.extend(items(&selector["matchExpressions"]).iter().map(Value::to_string));
-            let what = format!(
-                "Its stages apply, so --canary adds none. For {canary} to go first, that Target needs"
-            );
+            let what = match &options.canary {
+                Some(it) => format!(
+                    "Its stages apply, so --canary adds none. For {it} to go first, that Target needs"
+                ),
+                None => "Its stages apply. For a cluster to go first, its Target needs".to_owned(),
+            };
             if needed.is_empty() {
                 needed.insert("a first stage with a `targetSelector` in that file".to_owned());
             }

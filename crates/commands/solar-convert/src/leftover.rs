@@ -47,10 +47,22 @@ pub(crate) fn sources<'a>(
     let others =
         objects().filter(|(_, it)| Kind::of(&it.group, &it.kind).is_none() && it.kind != "HelmChart");
     needed.extend(others.flat_map(|(home, it)| used(home, it)));
-    let decide = |(home, object): (&'a Cluster, &'a Object)| {
-        let key @ [kind, namespace, name] = object.key();
-        let parent =
-            [namespace, ""].iter().find_map(|it| parents.get(&[&*home.name, kind, *it, name])).copied();
+    let with_parent = |(home, object): (&'a Cluster, &'a Object)| {
+        let [kind, namespace, name] = object.key();
+        let parent = [namespace, ""].iter().find_map(|it| parents.get(&[&*home.name, kind, *it, name]));
+        (home, object, parent.copied())
+    };
+    let sources: Vec<_> = objects().filter(|it| it.1.group == SOURCE).map(with_parent).collect();
+    // One file may declare a source for several namespaces.
+    let places = |object: &'a Object, parent: Option<usize>| {
+        let files = parent.into_iter().flat_map(|at| all[at].files_of(object));
+        files.map(|file| (&object.kind, &object.name, file)).collect::<Vec<_>>()
+    };
+    let kept: BTreeSet<_> =
+        sources.iter().filter(|it| needed.contains(&it.1.key())).flat_map(|it| places(it.1, it.2)).collect();
+    let decide = |(home, object, parent): (&'a Cluster, &'a Object, Option<usize>)| {
+        let key @ [kind, ..] = object.key();
+        let is_needed = needed.contains(&key) || places(object, parent).iter().any(|it| kept.contains(it));
         let is_foreign = parent.is_some_and(|at| {
             all[at].fate == Fate::IsOurs
                 || readers.contains_key(&at)
@@ -60,18 +72,18 @@ pub(crate) fn sources<'a>(
             Fate::Moves => !all[at].children.is_empty() && !DELIVERED_SOURCES.contains(&kind),
             fate => fate == Fate::Retires,
         });
-        let action = match (needed.contains(&key), is_orphaned) {
+        let action = match (is_needed, is_orphaned) {
             _ if is_foreign => None,
             (true, _) => is_orphaned.then_some(Action::Relocate),
             (false, _) => (is_orphaned || replaced.contains(&key)).then_some(Action::Remove),
         };
         Some(Source { home, object, parent, action: action? })
     };
-    objects().filter(|it| it.1.group == SOURCE).filter_map(decide).collect()
+    sources.into_iter().filter_map(decide).collect()
 }
 
 /// Returns the [keys](Object::key) of the sources that `object` names, also through a HelmChart.
-fn used<'a>(home: &'a Cluster, object: &'a Object) -> Vec<[&'a str; 3]> {
+pub(crate) fn used<'a>(home: &'a Cluster, object: &'a Object) -> Vec<[&'a str; 3]> {
     let spec = &object.spec;
     let references = [&spec["chartRef"], &spec["chart"]["spec"]["sourceRef"], &spec["sourceRef"]]
         .into_iter()

@@ -185,7 +185,7 @@ pub fn convert(
     files.extend(registries::files(hosts, &moving, options));
     let sources = leftover::sources(&clusters, &applications, &shared, &readers);
     let (steps, scripts) = steps::write(&applications, &waiters, &sources, &names, &setting);
-    let (report, whole) = report::write(&clusters, &applications, &releases, &steps, &setting);
+    let (report, whole) = report::write(&clusters, &applications, &sources, &releases, &steps, &setting);
     files.extend(scripts.into_iter().chain([whole]));
     Ok(Conversion { files, report })
 }

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::application::{Application, Fate, Kind, Verdict};
+use crate::leftover::Source;
 use crate::output::{ASIDE, File, one_line};
 use crate::releases::{Merging, Releases, Setting};
 use crate::{Cluster, family, snapshot};
@@ -20,6 +21,7 @@ pub(crate) type Entries = BTreeMap<String, BTreeSet<String>>;
 pub(crate) fn write(
     clusters: &[&Cluster],
     all: &[Application<'_>],
+    sources: &[Source<'_>],
     releases: &Releases,
     steps: &str,
     Setting { options, defaults, merging, .. }: &Setting<'_>,
@@ -49,12 +51,15 @@ pub(crate) fn write(
         section("Different after the move", &collect(notes)),
         section(
             "The Releases are a snapshot. Edits of these no longer reach the applications that move",
-            &snapshot::entries(all, options),
+            &snapshot::entries(all, sources, options),
         ),
         section("Releases for several clusters", &releases.shared),
         section("Releases without stages", &collect(separate.map(|it| (SEPARATE, it.0)))),
         section("Releases without a canary", &releases.without_canary),
-        section(&format!("{} also applies", defaults.file), &defaults.entries(&moving, options)),
+        section(
+            &format!("{} also applies", defaults.file),
+            &defaults.entries(&moving, !releases.shared.is_empty(), options),
+        ),
         section("Without defaults", &collect(defaults.beside.iter().map(|it| (unreached, it)))),
         section("Not converted", &surroundings(clusters, &moving)),
         section("Not compared, so they may differ, restart, or have hooks of Argo CD", &uncompared),

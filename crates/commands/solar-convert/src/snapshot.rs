@@ -8,6 +8,7 @@ use crate::Options;
 use crate::application::{Application, Content, Fate, Kind};
 use crate::family::ancestors;
 use crate::json::{is_set, items, text};
+use crate::leftover::{Action, Source, used};
 use crate::report::{Entries, collect};
 
 /// A kind of input that stops counting.
@@ -18,6 +19,8 @@ pub(crate) enum Input {
     ParentFile,
     ParentSetting,
     OptionalFile,
+    /// A source with the version of a chart, which stays in git.
+    Source,
     /// A branch or a range of tags that has a folder of its own.
     Branch,
     /// A branch of the checkout that has the output.
@@ -45,6 +48,7 @@ impl Input {
             Self::OptionalFile => {
                 "Optional files that do not exist yet. List a new file in `valuesFiles` of its Release, and a new component in its overlay"
             }
+            Self::Source => "Sources of charts that stay for others. Edit `chart` of the Releases, too",
             Self::Branch => {
                 "New commits of followed branches. Update their folders and commit that instead. Your pipeline must fetch submodules"
             }
@@ -79,13 +83,23 @@ pub(crate) fn generators(spec: &Value) -> Vec<(&str, &Value)> {
 }
 
 /// Returns the inputs of the applications that move, each kind with what to edit instead.
-pub(crate) fn entries(all: &[Application<'_>], options: &Options) -> Entries {
+pub(crate) fn entries(all: &[Application<'_>], sources: &[Source<'_>], options: &Options) -> Entries {
+    let removed = sources.iter().filter(|it| it.action == Action::Remove);
+    let removed: BTreeSet<_> = removed.map(|it| (&it.home.name, it.object.key())).collect();
     let (mut found, mut parents) = (BTreeSet::new(), BTreeSet::new());
     for (at, application) in all.iter().enumerate().filter(|it| it.1.fate == Fate::Moves) {
         found.extend(application.inputs.iter().map(|(input, what)| match input {
             Input::OptionalFile => (*input, format!("{what} ({})", application.name)),
             _ => (*input, what.clone()),
         }));
+        // Only the sources that `chartRef` names have a version.
+        if let Some(key @ [kind, namespace, name]) =
+            used(application.home, application.object).first().copied()
+            && is_set(&application.object.spec["chartRef"])
+            && !removed.contains(&(&application.home.name, key))
+        {
+            found.insert((Input::Source, format!("{kind} {namespace}/{name}")));
+        }
         parents.extend(ancestors(all, at));
     }
     for at in parents {
@@ -110,11 +124,12 @@ fn of_parent(parent: &Application<'_>, options: &Options) -> Vec<(Input, String)
     }
     let files = parent.values_files.iter().map(|it| options.show(it));
     let optional = parent.inputs.iter().filter(|it| it.0 == Input::OptionalFile).map(|it| it.1.clone());
-    // A template may read any file of its chart.
+    // A template may read any file of its chart. A folder of manifests still counts for as long as its parent stays.
     let folder = match &parent.content {
-        Some(Content::Chart(it)) => Some(format!("all in {}/", options.show(it))),
-        _ => None,
+        Some(Content::Chart(it)) => Some(it),
+        _ => parent.folder.as_ref().filter(|_| parent.fate == Fate::Retires),
     };
+    let folder = folder.map(|it| format!("all in {}/", options.show(it)));
     found.extend(files.chain(optional).chain(folder).map(|it| (Input::ParentFile, it)));
     for it in items(&spec["postBuild"]["substituteFrom"]).iter().chain(items(&spec["valuesFrom"])) {
         found.push((

@@ -129,3 +129,57 @@ fn an_application_stays_if_its_file_also_declares_one_that_stays() {
     Outcome::of(&[("prod", objects)], &[("base/web.yaml", &web().to_string())])
         .assert_aside("web", "Its file also declares HelmRelease b/web, which stays");
 }
+
+#[test]
+fn a_source_stays_if_its_file_also_declares_one_that_is_needed() {
+    let charts = cluster(&[]).remove(1);
+    let team = |name: &str, path: &str, more: Value| {
+        let spec = json!({ "path": path, "targetNamespace": name, "unknown": true });
+        let mut parent = kustomization(name, spec, &[]);
+        let entries = [CHARTS, "a__ConfigMap"].map(|it| json!({ "id": format!("{name}_{it}") }));
+        parent["status"]["inventory"]["entries"] = json!(entries);
+        let mut objects = vec![charts.clone(), helm_release(&format!("{name}-web"), more)];
+        for object in &mut objects {
+            object["metadata"]["namespace"] = json!(name);
+        }
+        objects.push(parent);
+        objects
+    };
+    let text = charts.to_string();
+    for (path_of_db, is_removed) in [("base", false), ("own", true)] {
+        let teams = [team("media", "base", json!({})), team("db", path_of_db, json!({ "suspend": true }))];
+        let files = [("base/charts.yaml", &*text), ("own/charts.yaml", &*text)];
+        let outcome = Outcome::of(&[("prod", cluster(&teams.concat()))], &files);
+        let task = task(&outcome, "HelmRepository media/charts");
+        assert_eq!(task.contains("remove"), is_removed, "{}", outcome.report);
+    }
+}
+
+#[test]
+fn a_source_with_a_version_that_stays_for_others_is_named_in_the_report() {
+    let spec = json!({ "url": "oci://charts.example.com/template", "ref": { "tag": "1.0.0" } });
+    let reference = json!({ "kind": "OCIRepository", "name": "template" });
+    for stays in [true, false] {
+        let objects = [
+            object("OCIRepository", "template", spec.clone()),
+            object("HelmRelease", "web", json!({ "chartRef": reference })),
+            object("HelmRelease", "db", json!({ "chartRef": reference, "suspend": stays })),
+        ];
+        let printed = Outcome::of(&[("prod", cluster(&objects))], &[]).printed;
+        let named = "of the Releases, too:\n      OCIRepository flux-system/template\n";
+        assert_eq!(printed.contains(named), stays, "{printed}");
+    }
+}
+
+#[test]
+fn the_folder_of_a_parent_that_goes_is_named_in_the_report() {
+    for (more, goes) in [(CHARTS, true), ("a__ConfigMap", false)] {
+        let objects = [
+            kustomization("root", json!({}), &[APPS]),
+            kustomization("apps", json!({}), &[WEB, more]),
+            web(),
+        ];
+        let printed = Outcome::of(&[("prod", cluster(&objects))], &FILES).printed;
+        assert_eq!(printed.contains("all in apps/"), goes, "{printed}");
+    }
+}

@@ -41,3 +41,18 @@ fn clusters_only_share_an_overlay_under_stages() {
     assert_eq!([&separate, &staged].map(overlays), [2, 1]);
     assert_eq!([separate, staged].map(|it| it.printed.contains("now share an overlay")), [false, true]);
 }
+
+#[test]
+fn the_report_names_the_label_of_the_first_stage_if_clusters_share_a_version() {
+    let defaults =
+        STAGES.1.replace("name: first", "name: first, targetSelector: {matchLabels: {ring: canary}}");
+    for (version_of_lab, expected) in [("1.0.0", true), ("2.0.0", false)] {
+        let clusters = [("lab", web(version_of_lab)), ("prod", web("1.0.0"))];
+        let printed = Outcome::of(&clusters, &[(STAGES.0, &defaults)]).printed;
+        assert_eq!(
+            printed.contains("to go first, its Target needs:\n      ring=canary\n"),
+            expected,
+            "{printed}"
+        );
+    }
+}
