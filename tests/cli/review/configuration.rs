@@ -108,7 +108,7 @@ fn the_readers_of_a_change_are_also_found_in_other_workloads_of_its_namespace() 
     name(&repository, "settings", json!({ "rollout": stages(), "targetNamespace": "shop" }));
     for (folder, namespace, deployment, is_restarted, expected) in [
         ("web", "shop", DEPLOYMENT, false, Some(untried)),
-        ("web", "shop", DEPLOYMENT, true, None),
+        ("web", "shop", DEPLOYMENT, true, Some("or restart too early")),
         ("web", "shop", &other_key, false, None),
         ("web", "other", DEPLOYMENT, false, None),
         ("web", "other", &in_shop, false, Some("Deployment shop/web in Release fleet/web do not restart")),
@@ -128,6 +128,51 @@ fn the_readers_of_a_change_are_also_found_in_other_workloads_of_its_namespace() 
         if is_restarted {
             repository.replace("web/web.yaml", "web:1", "web:2");
         }
+        plan(&repository, FLAGS).is(expected.is_some().into(), expected.as_slice());
+    }
+}
+
+#[test]
+fn a_restart_in_another_release_only_tries_a_change_if_it_waits_for_it() {
+    let Some(repository) = fleet() else { return };
+    name(&repository, "settings", json!({ "rollout": stages(), "targetNamespace": "shop" }));
+    for (depends_on, code) in [(json!(null), 1), (json!([{ "name": "settings" }]), 0)] {
+        let chart = json!({ "url": "file://../web" });
+        let spec = json!({ "chart": chart, "targetNamespace": "shop", "rollout": stages(), "dependsOn": depends_on });
+        name(&repository, "web", spec);
+        repository.write("web/web.yaml", DEPLOYMENT);
+        repository.write("app/map.yaml", config_map("settings", "a: first"));
+        repository.commit("Begin");
+        repository.replace("app/map.yaml", "first", "second");
+        repository.replace("web/web.yaml", "web:1", "web:2");
+        plan(&repository, FLAGS).is(code, &["web:2"]);
+    }
+}
+
+#[test]
+fn a_changed_secret_without_a_known_reader_is_untried() {
+    let Some(repository) = fleet() else { return };
+    let unread = "Secret db changes, but no Pod is known to try the change. A wrong password";
+    let reloaded =
+        DEPLOYMENT.replace("{name: web}", "{name: web, annotations: {reloader.stakater.com/auto: 'true'}}");
+    name(&repository, "db", json!({ "rollout": stages(), "targetNamespace": "shop" }));
+    for (namespace, deployment, expected) in [
+        ("other", DEPLOYMENT, Some(unread)),
+        ("shop", &DEPLOYMENT.replace("{name: db}", "{name: own}"), Some(unread)),
+        ("shop", &reloaded, None),
+    ] {
+        name(
+            &repository,
+            "web",
+            json!({ "chart": { "url": "file://../web" }, "targetNamespace": namespace }),
+        );
+        repository.write("web/web.yaml", deployment);
+        repository.write(
+            "app/db.yaml",
+            "{apiVersion: v1, kind: Secret, metadata: {name: db}, stringData: {a: first}}",
+        );
+        repository.commit("Begin");
+        repository.replace("app/db.yaml", "first", "second");
         plan(&repository, FLAGS).is(expected.is_some().into(), expected.as_slice());
     }
 }

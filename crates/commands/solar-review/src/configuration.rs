@@ -31,7 +31,11 @@ pub(crate) enum Remedy {
 
 impl Remedy {
     fn problem(self) -> &'static str {
-        if self == Self::Copy { "may start before Flux has decrypted it" } else { "do not restart" }
+        match self {
+            Self::Copy => "may start before Flux has decrypted it",
+            Self::Move => "do not restart, or restart too early",
+            _ => "do not restart",
+        }
     }
 
     fn advice(self) -> &'static str {
@@ -144,26 +148,33 @@ pub(crate) struct Changed {
 impl Changed {
     /// Returns what changes from `old` to `new`, for a workload in `namespace`.
     pub fn all(old: &Objects, new: &Objects, namespace: &str) -> Vec<Self> {
-        let used: Vec<_> = new.iter().filter_map(|(key, it)| pod_template(key, it)).flat_map(uses).collect();
         let of = |(key, Object { value, .. }): (&Key, &Object)| {
             let (before, after) = (entries(&old.get(key)?.value), entries(value));
             let differing = before.keys().chain(after.keys()).filter(|it| before.get(*it) != after.get(*it));
             let entries: BTreeSet<_> = differing.map(|it| (*it).to_owned()).collect();
-            // The name of a copy from `restartOnConfig` has one or two hashes.
-            let is_read = used.iter().filter(|it| it.reads(key, &entries)).any(|it| {
-                std::iter::successors(Some(it.name), |name| generated::stem(name))
-                    .any(|name| name == key.name)
-            });
-            let namespace = key.namespace_or(namespace).to_owned();
-            (!entries.is_empty()).then(|| Self {
-                key: key.clone(),
-                namespace,
-                entries,
-                after: value.clone(),
-                is_read,
-            })
+            entries.first()?;
+            let place = key.namespace_or(namespace).to_owned();
+            let changed =
+                Self { key: key.clone(), namespace: place, entries, after: value.clone(), is_read: false };
+            Some(Self { is_read: changed.is_read_in(new, namespace), ..changed })
         };
         new.iter().filter(|(key, _)| key.is_configuration()).filter_map(of).collect()
+    }
+
+    /// Returns whether Pods among the `objects` of a workload in `namespace` read the change.
+    pub fn is_read_in(&self, objects: &Objects, namespace: &str) -> bool {
+        let near = objects.iter().filter(|(key, _)| key.namespace_or(namespace) == self.namespace);
+        let used = near.filter_map(|(key, it)| pod_template(key, it)).flat_map(uses);
+        // The name of a copy from `restartOnConfig` has one or two hashes.
+        used.filter(|it| it.reads(&self.key, &self.entries))
+            .flat_map(|it| std::iter::successors(Some(it.name), |name| generated::stem(name)))
+            .any(|name| name == self.key.name)
+    }
+
+    /// Returns a sentence that ends with `more`, unless Pods of its own workload read the change.
+    pub fn unread(&self, more: &str) -> Option<String> {
+        let title = self.key.title();
+        (!self.is_read).then(|| format!("{title} changes, but no Pod is known to try the change. {more}"))
     }
 }
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use solar_core::discovery;
 
-use crate::configuration::{self, Changed, Remedy};
+use crate::configuration::{self, Remedy};
 use crate::gains::may_be;
 use crate::objects::{Key, Objects};
 use crate::shared::content;
-use crate::summary::Part;
+use crate::summary::{JobResult, Part};
 use crate::{Address, Charts, Job, Resident, Side, Stay};
 
 /// One input of such a workload.
@@ -64,22 +64,43 @@ pub(crate) fn of<'a>(parts: &[Part<'a>], charts: &Charts) -> Vec<Candidate<'a>> 
     all
 }
 
-/// Returns a sentence for each of the `changed` objects that the Pods of `resident` do not try. Its objects go from `old` to `new`.
+/// A sentence for each change that the Pods of a workload do not try, and the changed objects that they read or may read.
+pub(crate) type Reading = (BTreeSet<String>, Vec<Key>);
+
+/// Returns what `resident`, whose objects go from `old` to `new`, does with the changes of `part`.
 pub(crate) fn untried(
-    changed: &[Changed],
+    part: &Part<'_>,
     Resident { release, side, stay }: &Resident,
     (old, new): (&Objects, &Result<Objects, String>),
-) -> BTreeSet<String> {
+) -> Reading {
+    let (changed, namespace) = (part.finding.changed(), &side.setup.namespace);
     let advice = (&*format!(" in Release {release}"), Remedy::Move);
-    let old = (*stay == Stay::Arrives).then_some(old);
-    match new {
-        Ok(new) => configuration::untried(changed, (old, new), &side.setup.namespace, advice),
+    // Without `dependsOn`, new Pods may start before the change.
+    let waits = side.setup.settings.depends_on.iter().any(|it| it.name == part.jobs[0].workload);
+    let old = (*stay == Stay::Arrives && waits).then_some(old);
+    let sentences = match new {
+        Ok(new) => configuration::untried(changed, (old, new), namespace, advice),
         Err(why) => {
-            let cause = format!(
-                "no Pod is known to try the change. Release {release} may read it, and is not rendered: {why}"
-            );
-            let unread = changed.iter().filter(|it| !it.is_read);
-            unread.map(|it| format!("{} changes, but {cause}", it.key.title())).collect()
+            let cause = format!("Release {release} may read it, and is not rendered: {why}");
+            changed.iter().filter_map(|it| it.unread(&cause)).collect()
+        }
+    };
+    let read = changed.iter().filter(|it| new.as_ref().ok().is_none_or(|new| it.is_read_in(new, namespace)));
+    (sentences, read.map(|it| it.key.clone()).collect())
+}
+
+/// Adds the `readings` to the parts at their positions, and a sentence for each changed Secret without any reader.
+pub(crate) fn add(parts: &mut [Part<'_>], readings: Vec<(usize, Reading)>) {
+    for (position, (sentences, read)) in readings {
+        if let JobResult::Compared(it) = &mut parts[position].finding {
+            it.untried.extend(sentences);
+            it.changed.retain(|it| !read.contains(&it.key));
+        }
+    }
+    for part in parts {
+        if let JobResult::Compared(it) = &mut part.finding {
+            let secrets = it.changed.iter().filter(|it| it.key.is_secret());
+            it.untried.extend(secrets.filter_map(|it| it.unread("A wrong password would pass all stages")));
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::gains::Gains;
 use crate::helm::Helm;
 use crate::objects::{Key, Objects, Role, random_paths};
 use crate::program::Failure;
-use crate::readers::{self, Candidate};
+use crate::readers::{self, Candidate, Reading};
 use crate::render::{Extras, Occasion, Rendering};
 use crate::shared::{self, Rendered};
 use crate::summary::{Comparison, JobResult, Joined, LEFT_OUT, Part};
@@ -155,7 +155,7 @@ impl Reviewer<'_> {
         candidate: &Candidate<'_>,
         parts: &[Part<'_>],
         is_sampled: bool,
-    ) -> Result<Vec<(usize, BTreeSet<String>)>, String> {
+    ) -> Result<Vec<(usize, Reading)>, String> {
         let objects = async |side: Option<&Side>| {
             let Some(side) = side.filter(|_| is_sampled) else { return Ok(Err(LEFT_OUT.to_owned())) };
             let outcome = self.objects(side, Occasion::default()).await;
@@ -163,8 +163,7 @@ impl Reviewer<'_> {
         };
         let old = objects(candidate.earlier).await?.unwrap_or_default();
         let new = objects(Some(&candidate.resident.side)).await?;
-        let untried =
-            |at: usize| readers::untried(parts[at].finding.changed(), candidate.resident, (&old, &new));
+        let untried = |at: usize| readers::untried(&parts[at], candidate.resident, (&old, &new));
         Ok(candidate.parts.iter().map(|at| (*at, untried(*at))).collect())
     }
 
@@ -290,11 +289,7 @@ pub async fn review(
     let mut rendered = reviewer.claims.into_inner();
     Claims::share_kinds(rendered.values_mut().flatten().collect());
     let shared = shared::compare(&mut parts, &neighbours, &rendered);
-    for (position, sentences) in untried {
-        if let JobResult::Compared(comparison) = &mut parts[position].finding {
-            comparison.untried.extend(sentences);
-        }
-    }
+    readers::add(&mut parts, untried);
     Ok(Review::of(parts, shared))
 }
 
