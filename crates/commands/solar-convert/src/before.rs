@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use solar_core::naming::hash::hash8;
+
 use crate::application::{Application, Fate, Kind};
 use crate::input::Object;
 use crate::kubectl::{Batch, batches, starting};
-use crate::names::digest;
 use crate::script::{self, Settings, array, call, variable};
 use crate::steps::Move;
 use crate::{LABEL, drift, guards, protection, slug};
@@ -65,7 +66,7 @@ fn stop(moved: &Move<'_>, batch: &Batch<'_>, run: &str) -> Vec<String> {
 /// Returns the name of the file with the copy of `set`.
 fn saved(set: &Application<'_>) -> String {
     let Object { namespace, name, .. } = set.object;
-    format!("{}-{}.yaml", slug(name, 63), &digest(&format!("{}/{namespace}/{name}", set.home.name))[..8])
+    format!("{}-{}.yaml", slug(name, 63), hash8(&format!("{}/{namespace}/{name}", set.home.name)))
 }
 
 fn restore(batch: &Batch<'_>) -> Vec<String> {

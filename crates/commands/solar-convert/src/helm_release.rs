@@ -1,12 +1,12 @@
 //! Translates a HelmRelease of Flux.
 
 use serde_json::{Value, json};
+use solar_core::naming::hash::sha256_hex;
 
 use crate::application::{Application, Content, Fate, Origin};
 use crate::checkout::{Checkouts, inside};
 use crate::input::{Object, is_bootstrap};
 use crate::json::{is_set, items, put, text, text_or};
-use crate::names::digest;
 use crate::scan::{Entry, Reader, Sign};
 use crate::{fields, metadata, overlay, sources, waiting};
 
@@ -63,7 +63,7 @@ fn names(application: &mut Application<'_>) {
     let mut release = text_or(&spec["releaseName"], composed.as_deref().unwrap_or(name)).to_owned();
     if release.len() > 53 {
         // As Flux shortens it.
-        release = format!("{}-{}", release.chars().take(40).collect::<String>(), &digest(&release)[..12]);
+        release = format!("{release:.40}-{}", &sha256_hex(release.as_bytes())[..12]);
     }
     let (target, storage) =
         (text_or(&spec["targetNamespace"], namespace), text_or(&spec["storageNamespace"], namespace));

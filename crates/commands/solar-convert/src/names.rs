@@ -1,10 +1,9 @@
 //! Gives each application its unique name, which cannot be changed once it has moved in.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 use serde_json::Value;
-use sha2::{Digest as _, Sha256};
+use solar_core::naming::hash::hash8;
 
 use crate::Options;
 use crate::application::Application;
@@ -15,23 +14,15 @@ use crate::json::{text, text_or};
 /// The longest name of a Helm release.
 const MAX_NAME: usize = 53;
 
-/// Returns the SHA-256 of `text` in hexadecimal.
-pub(crate) fn digest(text: &str) -> String {
-    Sha256::digest(text).iter().fold(String::new(), |mut all, byte| {
-        let _ = write!(all, "{byte:02x}");
-        all
-    })
-}
-
 /// Returns `text` as a DNS label of at most `length` characters, which is also safe as the name of a file.
 pub fn slug(text: &str, length: usize) -> String {
     let lower = text.strip_prefix("https://").unwrap_or(text).to_lowercase();
     let words: Vec<_> =
         lower.split(|it: char| !it.is_ascii_alphanumeric()).filter(|it| !it.is_empty()).collect();
     match words.join("-") {
-        name if name.is_empty() => digest(text)[..8].to_owned(),
+        name if name.is_empty() => hash8(text),
         name if name.len() > length => {
-            format!("{}-{}", name[..length - 9].trim_end_matches('-'), &digest(text)[..8])
+            format!("{}-{}", name[..length - 9].trim_end_matches('-'), hash8(text))
         }
         name => name,
     }
@@ -156,7 +147,7 @@ pub(crate) fn assign(all: &mut [Application<'_>], groups: &[Group], earlier: &Ea
             wishes.insert(1, format!("{wish}-manifests"));
             // A new Helm release must not upgrade an existing release.
             wishes.retain(|it| !releases.contains(&slug(it, MAX_NAME)));
-            wishes.push(format!("{wish}-{}", &digest(&wish)[..8]));
+            wishes.push(format!("{wish}-{}", hash8(&wish)));
         }
         let name = adopted.cloned().unwrap_or_else(|| take(&mut taken, &wishes));
         let new_release = is_new.then(|| {

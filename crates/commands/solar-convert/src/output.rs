@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use solar_build::output::stream;
 use solar_build::{Object, parallel};
+use solar_core::naming::hash::sha256_hex;
 
 use crate::Options;
-use crate::names::digest;
 
 /// `apply` reads no hidden file or folder.
 pub(crate) const ASIDE: &str = ".set-aside";
@@ -70,7 +70,7 @@ pub fn is_own(text: &str) -> bool {
 }
 
 fn checksum(body: &str) -> String {
-    digest(body)[..16].to_owned()
+    sha256_hex(body.as_bytes())[..16].to_owned()
 }
 
 /// Replaces all that could end a line in YAML or in a terminal.

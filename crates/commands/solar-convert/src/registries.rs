@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use solar_core::naming::hash::hash8;
 
 use crate::application::{Application, Content, Fate};
 use crate::json::text;
@@ -52,7 +53,7 @@ pub(crate) fn files(hosts: Hosts, moving: &[&Application<'_>], options: &Options
         if !targets.is_empty() {
             let binding = json!({ "registryRef": { "name": name }, "targetSelector": selector(&targets) });
             // A later run for other Targets must not replace it.
-            let name = format!("{name}-{}", &names::digest(&binding.to_string())[..6]);
+            let name = format!("{name}-{}", &hash8(&binding.to_string())[..6]);
             documents.push(manifest("RegistryBinding", &name, options, binding));
         }
     }

@@ -5,13 +5,13 @@
 
 use std::collections::BTreeSet;
 
+use solar_core::naming::hash::sha256_hex;
 use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Content, Fate, Kind};
 use crate::edit::{self, item};
 use crate::family::ancestors;
 use crate::leftover::Source;
-use crate::names::digest;
 use crate::order::Waiter;
 use crate::output::{AFTER, BEFORE, File, STEPS, one_line};
 use crate::releases::Setting;
@@ -102,7 +102,7 @@ fn steps(edit: &str, all: &[Application<'_>], options: &Options) -> String {
 fn scripts(moved: &Move<'_>, releases: &[String], options: &Options) -> [String; 2] {
     let unchanged = guards::nothing_has_changed(moved.all, moved.going.union(&moved.above).copied());
     let output = options.show(&options.output);
-    let run = digest(&[output, releases.join(" "), unchanged.join("\n")].join("\n"));
+    let run = sha256_hex([output, releases.join(" "), unchanged.join("\n")].join("\n").as_bytes());
     // One flag names the file for all clusters.
     let kubeconfig = moved.all.iter().find_map(|it| it.home.kubeconfig.as_ref());
     let kubeconfig = kubeconfig.map(|it| it.to_string_lossy().into_owned()).unwrap_or_default();

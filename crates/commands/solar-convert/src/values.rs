@@ -1,6 +1,7 @@
 //! Splits the values of several clusters into what all share and the rest.
 
 use serde_json::{Map, Value};
+use solar_core::charts::values::merge;
 
 /// Returns the entries that are equal in `all` maps.
 pub(crate) fn shared(all: &[&Value]) -> Value {
@@ -28,12 +29,8 @@ pub(crate) fn rest(own: &Value, shared: &Value) -> Value {
 
 /// Merges the map `more` into the map `values`. Anything else adds nothing.
 pub(crate) fn add(values: &mut Value, more: Value) {
-    let Value::Object(more) = more else { return };
-    for (key, value) in more {
-        match &mut values[&key] {
-            known if known.is_object() && value.is_object() => add(known, value),
-            known => *known = value,
-        }
+    if let (Value::Object(values), Value::Object(more)) = (values, more) {
+        merge(values, &more);
     }
 }
 

@@ -6,6 +6,7 @@ use solar_api::ReleaseSpec;
 use solar_build::Unbuilt;
 use solar_build::drafts::{self, Drafts, Results};
 use solar_build::{Access, Object, check};
+use solar_core::naming::hash::sha256_hex;
 use solar_plan::Rendering;
 use solar_plan::render::Meter;
 use solar_plan::render::moving_in;
@@ -15,7 +16,6 @@ use tokio_util::sync::CancellationToken;
 
 use super::former::Old;
 use crate::LABEL;
-use crate::names::digest;
 
 /// How to run Helm and kustomize, and how to reach charts.
 pub struct Tools<'a> {
@@ -63,7 +63,7 @@ impl Tools<'_> {
             let spec = specs[case.release].as_ref().map_err(Finding::clone)?;
             let old = case.old.as_ref().map_err(|why| Finding::NotCompared(why.clone()))?;
             let new = moving_in::side(spec, (LABEL, &case.target));
-            let key = digest(&format!("{old:?}{new:?}"));
+            let key = sha256_hex(format!("{old:?}{new:?}").as_bytes());
             if let Some(known) = positions.get(&key) {
                 return Ok(*known);
             }

@@ -1,5 +1,7 @@
 //! The forms of names, labels and other texts that the API server checks.
 
+use solar_core::naming::{labels, object};
+
 /// A form of text. Lengths are in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
@@ -16,28 +18,20 @@ pub(super) enum Form {
     FileName,
 }
 
-/// Returns whether `text` has letters and digits, with any of `inner` between them.
-fn is_word(text: &str, inner: &[char]) -> bool {
-    !text.is_empty()
-        && text.trim_matches(inner) == text
-        && text.chars().all(|it| it.is_ascii_alphanumeric() || inner.contains(&it))
-}
-
 impl Form {
     pub fn allows(self, text: &str) -> bool {
-        let is_dns = |part: &str| is_word(part, &['-']) && !part.contains(char::is_uppercase);
         match self {
-            Self::Subdomain(most) => text.len() <= most && text.split('.').all(is_dns),
-            Self::DnsLabel => text.len() <= 63 && is_dns(text),
+            Self::Subdomain(most) => text.len() <= most && object::is_domain_name(text),
+            Self::DnsLabel => object::is_dns_label(text),
             Self::Segment => !text.contains(['/', '%']),
             Self::PortName => {
-                text.len() <= 15 && is_dns(text) && text.contains(char::is_alphabetic) && !text.contains("--")
+                text.len() <= 15
+                    && object::is_dns_label(text)
+                    && text.contains(char::is_alphabetic)
+                    && !text.contains("--")
             }
-            Self::LabelKey => match text.split_once('/') {
-                Some((prefix, name)) => Self::Subdomain(253).allows(prefix) && Self::LabelValue.allows(name),
-                None => Self::LabelValue.allows(text),
-            },
-            Self::LabelValue => text.len() <= 63 && is_word(text, &['-', '_', '.']),
+            Self::LabelKey => labels::is_key(text),
+            Self::LabelValue => !text.is_empty() && labels::is_value(text),
             Self::FileName => {
                 text.len() <= 253 && text.chars().all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it))
             }
