@@ -38,14 +38,20 @@ pub(crate) fn is_hidden(name: &std::ffi::OsStr) -> bool {
 
 /// Joins as Helm and kustomize do: `..` removes the part before it, even if that is a link.
 pub(crate) fn join(base: &Path, relative: &Path) -> PathBuf {
-    let mut path = PathBuf::new();
-    for part in base.join(relative).components() {
+    normalize(&base.join(relative))
+}
+
+/// Removes each `.` and `..` from an absolute path, without following links.
+pub fn normalize(path: &Path) -> PathBuf {
+    let mut result = PathBuf::new();
+    for part in path.components() {
         match part {
-            Component::ParentDir => drop(path.pop()),
-            part => path.push(part),
+            Component::CurDir => {}
+            Component::ParentDir => drop(result.pop()),
+            part => result.push(part),
         }
     }
-    path
+    result
 }
 
 impl Root {

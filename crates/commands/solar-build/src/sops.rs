@@ -54,16 +54,7 @@ fn has_ciphertext(text: &str) -> bool {
 
 /// Returns the path of the first ciphertext in `value`.
 fn first_ciphertext(value: &Value) -> Option<String> {
-    match value {
-        Value::String(text) => has_ciphertext(text).then(String::new),
-        Value::Array(items) => {
-            items.iter().enumerate().find_map(|(at, it)| Some(format!("[{at}]{}", first_ciphertext(it)?)))
-        }
-        Value::Object(fields) => {
-            fields.iter().find_map(|(key, it)| Some(format!(".{key}{}", first_ciphertext(it)?)))
-        }
-        _ => None,
-    }
+    solar_input::paths_of_texts(value, has_ciphertext).into_iter().next()
 }
 
 /// Returns the entries of a Secret that are not empty, each with its field and its key.

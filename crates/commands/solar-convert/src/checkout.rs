@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
+pub use solar_build::normalize;
 use solar_core::reporting::escape::word;
 
 use crate::application::Application;
@@ -175,19 +176,6 @@ pub(crate) fn without_login(url: &str) -> String {
         Some(login) => format!("{scheme}://{}", &rest[login.len() + 1..]),
         None => url.to_owned(),
     }
-}
-
-/// Removes each `.` and `..` from an absolute path, without following links.
-pub fn normalize(path: &Path) -> PathBuf {
-    let mut result = PathBuf::new();
-    for part in path.components() {
-        match part {
-            Component::CurDir => {}
-            Component::ParentDir => drop(result.pop()),
-            part => result.push(part),
-        }
-    }
-    result
 }
 
 /// Returns `path` as seen from `folder`, or from `root` if it starts with a slash. It must stay below `root`.

@@ -211,7 +211,7 @@ pub(crate) fn untried(
         // A random field gets another value with each upgrade.
         let stays = old.is_none_or(|old| {
             old.get(owner).and_then(|it| pod_template(owner, it)) == Some(template)
-                && random_paths(template, "").is_empty()
+                && random_paths(template).is_empty()
         });
         let is_manual = object.value["spec"]["updateStrategy"]["type"] == "OnDelete"
             && old.is_none_or(|old| old.contains_key(owner));

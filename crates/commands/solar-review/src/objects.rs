@@ -192,19 +192,9 @@ pub(crate) fn decode_secret(object: &mut Value) {
 }
 
 /// Returns the paths of the fields that are filled at random.
-pub(crate) fn random_paths(value: &Value, path: &str) -> Vec<String> {
-    match value {
-        Value::String(text) if text.contains(RANDOM) => {
-            vec![path.trim_start_matches('.').to_owned()]
-        }
-        Value::Object(fields) => {
-            fields.iter().flat_map(|(key, it)| random_paths(it, &format!("{path}.{key}"))).collect()
-        }
-        Value::Array(items) => {
-            items.iter().enumerate().flat_map(|(at, it)| random_paths(it, &format!("{path}[{at}]"))).collect()
-        }
-        _ => Vec::new(),
-    }
+pub(crate) fn random_paths(value: &Value) -> Vec<String> {
+    let paths = solar_input::paths_of_texts(value, |it| it.contains(RANDOM));
+    paths.iter().map(|it| it.trim_start_matches('.').to_owned()).collect()
 }
 
 /// Sorts the `definitions` from the folder `crds` and the `templated` objects of a workload in `namespace`.
@@ -249,7 +239,7 @@ mod tests {
             &json!({ "a": 1, "b": ["x", "k2"], "c": "user=me\nkey=2\n", "d": { "r2": 1 } }),
         );
         assert_eq!(first, json!({ "a": 1, "b": ["x", RANDOM], "c": "user=me\n<random>", "d": RANDOM }));
-        assert_eq!(random_paths(&first, ""), ["b[1]", "c", "d"]);
+        assert_eq!(random_paths(&first), ["b[1]", "c", "d"]);
     }
 
     #[test]

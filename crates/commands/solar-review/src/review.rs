@@ -183,7 +183,7 @@ impl Reviewer<'_> {
         });
         let [old, new] = [old, new].map(|side| side.map(|it| &it.objects));
         let random = new.into_iter().flatten().flat_map(|(key, object)| {
-            random_paths(&object.value, "").into_iter().map(move |path| format!("{}: {path}", key.title()))
+            random_paths(&object.value).into_iter().map(move |path| format!("{}: {path}", key.title()))
         });
         let values_from =
             settings.filter(|it| !it.values_from.is_empty()).map(|_| "the values of `valuesFrom`");

@@ -125,6 +125,20 @@ fn items(mut document: Value) -> Vec<Value> {
     }
 }
 
+/// Returns the paths of the texts in `value` that are `wanted`, such as `.spec.args[0]`.
+pub fn paths_of_texts(value: &Value, wanted: fn(&str) -> bool) -> Vec<String> {
+    let below = |it: &Value| paths_of_texts(it, wanted).into_iter();
+    let in_field =
+        |(key, it): (&String, &Value)| below(it).map(|path| format!(".{key}{path}")).collect::<Vec<_>>();
+    let in_item = |(at, it): (usize, &Value)| below(it).map(move |path| format!("[{at}]{path}"));
+    match value {
+        Value::String(text) if wanted(text) => vec![String::new()],
+        Value::Object(fields) => fields.iter().flat_map(in_field).collect(),
+        Value::Array(items) => items.iter().enumerate().flat_map(in_item).collect(),
+        _ => Vec::new(),
+    }
+}
+
 /// kubectl sends a whole number such as `1.0` as an integer, unless it needs more than 63 bits.
 fn convert_numbers(value: &mut Value) {
     match value {

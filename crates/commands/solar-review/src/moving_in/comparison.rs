@@ -110,7 +110,7 @@ impl Comparable {
     pub fn restarts(&self, new: &Self) -> BTreeSet<String> {
         let restarts = |key: &Key, template: &Value| {
             self.objects.get(key).and_then(|old| pod_template(key, old)) != Some(template)
-                || !random_paths(template, "").is_empty()
+                || !random_paths(template).is_empty()
                 || new
                     .rehashed
                     .iter()
@@ -122,7 +122,7 @@ impl Comparable {
 
     pub fn random_secrets(&self) -> BTreeSet<String> {
         let secrets = self.objects.iter().filter(|(key, it)| key.is_secret() && it.role != Role::Hook);
-        secrets.filter(|(_, it)| !random_paths(&it.value, "").is_empty()).map(|(key, _)| name(key)).collect()
+        secrets.filter(|(_, it)| !random_paths(&it.value).is_empty()).map(|(key, _)| name(key)).collect()
     }
 }
 
