@@ -1,7 +1,8 @@
 //! Writes the script that stops the old tool, and lets the Releases take over.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use solar_build::grouped;
 use solar_core::naming::hash::hash8;
 
 use crate::application::{Application, Fate, Kind};
@@ -70,10 +71,7 @@ fn saved(set: &Application<'_>) -> String {
 }
 
 fn restore(batch: &Batch<'_>) -> Vec<String> {
-    let (home, mut alike) = (batch.home, BTreeMap::<_, Vec<_>>::new());
-    for member in &batch.members {
-        alike.entry(starting(member).to_string()).or_default().push(*member);
-    }
+    let (home, alike) = (batch.home, grouped(batch.members.iter().map(|it| (starting(it).to_string(), *it))));
     let mut calls = Vec::new();
     for (patch, members) in alike {
         if batch.kind == Kind::ApplicationSet {

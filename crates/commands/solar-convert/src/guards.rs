@@ -1,6 +1,6 @@
 //! What must hold before the steps change a cluster.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use serde_json::Value;
 
@@ -70,10 +70,8 @@ fn dangers(all: &[Application<'_>], set: &Application<'_>) -> Vec<String> {
 
 /// Returns the checks that the Flux of each cluster can run its Releases. No context reaches a remote destination of Argo CD.
 pub(crate) fn flux_is_fit(all: &[Application<'_>]) -> Vec<String> {
-    let mut clusters = BTreeMap::<_, Vec<_>>::new();
-    for it in all.iter().filter(|it| it.fate == Fate::Moves && it.destination == it.home.name) {
-        clusters.entry(&it.home.name).or_default().push(it);
-    }
+    let local = all.iter().filter(|it| it.fate == Fate::Moves && it.destination == it.home.name);
+    let clusters = solar_build::grouped(local.map(|it| (&it.home.name, it)));
     let mut calls = Vec::new();
     for moving in clusters.values() {
         let home = moving[0].home;

@@ -63,12 +63,8 @@ pub(crate) fn groups(all: &[Application<'_>], checkouts: &Checkouts<'_>, options
     };
     let old: Vec<_> = (0..all.len()).filter(|it| !is_ours(*it)).collect();
     let mut bases = Bases { checkouts, options, known: BTreeMap::new() };
-    let mut bearers = BTreeMap::<_, Vec<usize>>::new();
-    for at in old.iter().copied() {
-        for mark in marks(&all[at], &mut bases) {
-            bearers.entry(mark).or_default().push(at);
-        }
-    }
+    let marked = old.iter().flat_map(|at| marks(&all[*at], &mut bases).into_iter().map(move |it| (it, *at)));
+    let mut bearers = solar_build::grouped(marked);
     // A mark that one cluster has twice, such as a chart for all teams, identifies nothing.
     bearers.retain(|_, found| {
         found.iter().map(|it| &all[*it].target).collect::<BTreeSet<_>>().len() == found.len()

@@ -1,8 +1,7 @@
 //! Groups the applications for calls of kubectl, and knows the patches that stop and start them.
 
-use std::collections::BTreeMap;
-
 use serde_json::{Value, json};
+use solar_build::grouped;
 use solar_core::reporting::escape::word;
 
 use crate::application::{Application, Kind};
@@ -85,13 +84,11 @@ pub(crate) fn batches<'a>(
     all: &'a [Application<'a>],
     chosen: impl IntoIterator<Item = usize>,
 ) -> Vec<Batch<'a>> {
-    let mut batches = BTreeMap::<_, Vec<_>>::new();
-    for at in chosen {
+    let with_key = |at: usize| {
         let it = &all[at];
-        let key = (ancestors(all, at).len(), &it.home.name, it.kind, &it.object.namespace, it.fate.goes());
-        batches.entry(key).or_default().push(it);
-    }
-    batches
+        ((ancestors(all, at).len(), &it.home.name, it.kind, &it.object.namespace, it.fate.goes()), it)
+    };
+    grouped(chosen.into_iter().map(with_key))
         .into_values()
         .map(|members| Batch { home: members[0].home, kind: members[0].kind, members })
         .collect()

@@ -24,10 +24,8 @@ pub(crate) struct Provenance {
 
 /// Sets each `provenance`.
 pub(crate) fn trace(all: &mut [Application<'_>], disk: &dyn Disk) {
-    let mut by_name = BTreeMap::<_, Vec<usize>>::new();
-    for (at, it) in all.iter().enumerate().filter(|it| matches!(it.1.fate, Fate::Moves | Fate::SetAside)) {
-        by_name.entry(it.name.clone()).or_default().push(at);
-    }
+    let written = all.iter().enumerate().filter(|it| matches!(it.1.fate, Fate::Moves | Fate::SetAside));
+    let by_name = solar_build::grouped(written.map(|(at, it)| (it.name.clone(), at)));
     let mut files = Files { disk, read: BTreeMap::new() };
     for members in by_name.into_values() {
         let mut numbers = BTreeMap::new();

@@ -68,11 +68,7 @@ pub(crate) fn files<'a>(
         moving.iter().chain(aside).map(|it| &it.name).chain(&setting.earlier.names).cloned().collect();
     let (mut releases, options) = (Releases::default(), setting.options);
     for (folder, applications) in [("releases", moving), (ASIDE, aside)] {
-        let mut by_name = BTreeMap::<_, Members<'_>>::new();
-        for application in applications {
-            by_name.entry(&application.name).or_default().push(application);
-        }
-        for (unique, mut members) in by_name {
+        for (unique, mut members) in solar_build::grouped(applications.iter().map(|it| (&it.name, *it))) {
             members.sort_by_key(|it| &it.target);
             let (mut documents, mut first) = (Vec::new(), None);
             let mut groups = groups(&members, setting.merging);

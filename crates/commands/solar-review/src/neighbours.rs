@@ -55,12 +55,11 @@ pub(crate) fn unrendered<'a>(
     rendered: &Rendered,
     limit: Option<NonZeroUsize>,
 ) -> Vec<&'a Side> {
-    let (mut seen, mut by_release) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
-    for Resident { release, side, .. } in neighbours.iter().map(|it| it.resident) {
-        if !rendered.contains_key(&content(side)) && seen.insert(content(side)) {
-            by_release.entry(release).or_default().push(side);
-        }
-    }
+    let mut seen = BTreeSet::new();
+    let residents = neighbours.iter().map(|it| it.resident);
+    let new =
+        residents.filter(|it| !rendered.contains_key(&content(&it.side)) && seen.insert(content(&it.side)));
+    let by_release = solar_build::grouped(new.map(|it| (&it.release, &it.side)));
     let limit = limit.map_or(usize::MAX, NonZeroUsize::get);
     by_release.into_values().flat_map(|sides| sides.into_iter().take(limit)).collect()
 }

@@ -241,11 +241,9 @@ pub async fn review(
     options: &Options<'_>,
 ) -> Result<Review, String> {
     let mut charts = fetch(job::addresses(jobs)).await;
-    let mut workloads: BTreeMap<_, Vec<&Job>> = BTreeMap::new();
-    for job in jobs {
-        // Uninstalls come first.
-        workloads.entry((job.new.is_some(), &job.release, &job.workload)).or_default().push(job);
-    }
+    // Uninstalls come first.
+    let workloads =
+        solar_build::grouped(jobs.iter().map(|it| ((it.new.is_some(), &it.release, &it.workload), it)));
     let (mut cases, mut left_out, mut all) = (Vec::new(), Vec::new(), 0);
     for jobs in workloads.into_values() {
         let sorted = Cases::of(jobs, &charts, options.sample);

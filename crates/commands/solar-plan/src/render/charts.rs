@@ -8,7 +8,7 @@ use component_model::MAX_CHART;
 use component_model::index::{self, IndexEntry, MAX_INDEX};
 use futures::{StreamExt as _, stream};
 use oci_registry::{Digest, Endpoint, File, OciError, OciErrorKind, Reference};
-use solar_build::{Object, Package};
+use solar_build::{Object, Package, grouped};
 use solar_core::access::host::{self, shown};
 use solar_core::discovery::Range;
 use solar_registries::{Registries, TRANSFERS, lacks_tls};
@@ -56,14 +56,10 @@ pub(super) async fn fetch(
     is_all_plain: bool,
     addresses: BTreeSet<&Address>,
 ) -> Charts {
-    let mut by_repository: BTreeMap<_, Vec<&Address>> = BTreeMap::new();
-    for address in addresses {
-        let repository = match address {
-            Address::Range { url, name, .. } => (url, name.as_ref()),
-            Address::Artifact { repository: text, .. } | Address::Unknown(text) => (text, None),
-        };
-        by_repository.entry(repository).or_default().push(address);
-    }
+    let by_repository = grouped(addresses.into_iter().map(|address| match address {
+        Address::Range { url, name, .. } => ((url, name.as_ref()), address),
+        Address::Artifact { repository: text, .. } | Address::Unknown(text) => ((text, None), address),
+    }));
     let fetcher = &Fetcher { registries, access, is_all_plain };
     let of_repository = async |addresses: Vec<&Address>| {
         let (mut listing, mut charts) = (None, Vec::new());
