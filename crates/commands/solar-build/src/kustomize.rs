@@ -17,7 +17,7 @@ use crate::unbuilt::{Unbuilt, faults};
 use crate::{check, sops};
 
 /// The names that a kustomization can have.
-pub(crate) const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+pub const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 /// The fields whose files have objects or patches.
 const WITH_OBJECTS: [&str; 4] = ["resources", "patches", "patchesJson6902", "patchesStrategicMerge"];
 

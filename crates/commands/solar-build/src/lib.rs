@@ -43,7 +43,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 use solar_process::git::top;
-pub use solar_render::folder::Package;
+pub use solar_render::folder::{Package, is_substitution_disabled};
 use tokio_util::sync::CancellationToken;
 
 pub use self::annotations::mark_against_pruning;
@@ -55,13 +55,14 @@ use self::folder::Recipe;
 use self::git::WorkTree;
 pub use self::grouping::grouped;
 pub use self::helm::{Access, PlainHttp};
-pub use self::kustomize::without_quotes;
+pub use self::kustomize::{FILES as KUSTOMIZATIONS, without_quotes};
+pub use self::objects::{group, text};
 use self::parallel::lock;
 use self::programs::Programs;
 pub use self::reads::Reads;
 use self::release::{Origin, Request};
 use self::root::Root;
-pub use self::root::normalize;
+pub use self::root::{normalize, relative};
 pub use self::sources::{Sources, is_manifest, overlooked};
 pub use self::unbuilt::Unbuilt;
 

@@ -81,8 +81,14 @@ pub(crate) fn in_folder(
     Ok((found, errors))
 }
 
-fn text(value: &Value) -> &str {
+/// Returns the text of `value`, or an empty one.
+pub fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
+}
+
+/// Returns the API group of a manifest.
+pub fn group(manifest: &Value) -> &str {
+    text(&manifest["apiVersion"]).split_once('/').map_or("", |it| it.0)
 }
 
 /// Returns the kind and the name of `object`.
@@ -116,13 +122,12 @@ pub(crate) fn duplicates<'a>(
     let (mut first_files, mut errors) = (BTreeMap::new(), Vec::new());
     for (file, object) in objects {
         let (kind, name) = (text(&object["kind"]), text(&object["metadata"]["name"]));
-        let group = text(&object["apiVersion"]).rsplit_once('/').map_or("", |(group, _)| group);
         let namespace = match (kind, text(&object["metadata"]["namespace"])) {
             ("CustomResourceDefinition" | "Namespace", _) | (_, "") => namespace,
             (_, own) => own,
         };
         if !name.is_empty()
-            && let Some(first) = first_files.insert((group, kind, namespace, name), file)
+            && let Some(first) = first_files.insert((group(object), kind, namespace, name), file)
         {
             errors.push(format!("{file}: {kind} {name} is also in {first}: remove or rename one of them"));
         }
@@ -131,8 +136,7 @@ pub(crate) fn duplicates<'a>(
 }
 
 pub(crate) fn is_external_secret(object: &Value) -> bool {
-    let group = text(&object["apiVersion"]).split('/').next().unwrap_or_default();
-    [group, text(&object["kind"])] == HealthCheck::EXTERNAL_SECRET
+    [group(object), text(&object["kind"])] == HealthCheck::EXTERNAL_SECRET
 }
 
 /// Returns whether `object` is a Secret with something to read.

@@ -1,11 +1,7 @@
 //! Reads JSON whose shape is not certain.
 
 use serde_json::Value;
-
-/// Returns the text of `value`, or an empty one.
-pub(crate) fn text(value: &Value) -> &str {
-    value.as_str().unwrap_or_default()
-}
+pub(crate) use solar_build::{group, text};
 
 /// Returns the text of `value`, or `default` if there is none.
 pub(crate) fn text_or<'a>(value: &'a Value, default: &'a str) -> &'a str {
@@ -34,11 +30,6 @@ pub(crate) fn put(object: &mut Value, key: &str, value: impl Into<Value>) {
     if is_set(&value) {
         object[key] = value;
     }
-}
-
-/// Returns the API group of a manifest.
-pub(crate) fn group(manifest: &Value) -> &str {
-    text(&manifest["apiVersion"]).split_once('/').map_or("", |it| it.0)
 }
 
 /// Returns the fields in the spec of a Release, with those of `chart`, `helm` and `rollout` one by one.

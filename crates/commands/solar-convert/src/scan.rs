@@ -6,16 +6,14 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use serde_json::Value;
+pub(crate) use solar_build::{KUSTOMIZATIONS, is_substitution_disabled as opts_out};
 use solar_input::documents;
 
-use crate::Disk;
 use crate::application::Kind;
 use crate::checkout::{inside, relative};
 use crate::input::{ARGO, GENERATORS, SOURCE};
 use crate::json::{group, items, text};
-use crate::variables::{self, OPT_OUT};
-
-pub(crate) const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+use crate::{Disk, variables};
 
 /// How the old tool reads a folder.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -356,11 +354,6 @@ impl Walk<'_> {
             }
         }
     }
-}
-
-/// Returns whether the labels or annotations in `metadata` turn the substitution off.
-pub(crate) fn opts_out(metadata: &Value) -> bool {
-    ["labels", "annotations"].iter().any(|it| metadata[it][OPT_OUT] == "disabled")
 }
 
 pub(crate) fn has_extension(name: &str, extensions: &[&str]) -> bool {

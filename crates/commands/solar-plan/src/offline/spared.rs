@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use solar_build::Object;
+use solar_build::{Object, group, text};
 use solar_pipeline::git::Tree;
 use solar_pipeline::prune::{self, Member, Reason, Search};
 use solar_pipeline::record::Key;
@@ -16,18 +16,8 @@ use crate::folders::name_of;
 const BINDING_KINDS: [&str; 4] = ["Release", "Target", "Profile", "ReleaseBinding"];
 
 fn key(object: &Object, namespace: &str) -> Key {
-    let (value, name) = (&object.value, name_of(object, namespace));
-    Key {
-        group: value["apiVersion"]
-            .as_str()
-            .and_then(|it| it.rsplit_once('/'))
-            .unwrap_or_default()
-            .0
-            .to_owned(),
-        kind: value["kind"].as_str().unwrap_or_default().to_owned(),
-        namespace: name.namespace.to_string(),
-        name: name.name.to_string(),
-    }
+    let own = Key::own(text(&object.value["kind"]), &name_of(object, namespace));
+    Key { group: group(&object.value).to_owned(), ..own }
 }
 
 /// Returns why `apply` would spare some of the objects that are `gone` from the `new` ones.
