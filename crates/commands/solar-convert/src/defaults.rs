@@ -88,12 +88,9 @@ impl Defaults {
             let mut needed: BTreeSet<_> =
                 labels.map(|(key, value)| format!("{key}={}", text(value))).collect();
             needed.extend(items(&selector["matchExpressions"]).iter().map(Value::to_string));
-            let what = match &options.canary {
-                Some(it) => format!(
-                    "Its stages apply, so --canary adds none. For {it} to go first, that Target needs"
-                ),
-                None => "Its stages apply. For a cluster to go first, its Target needs".to_owned(),
-            };
+            let first = options.canary.as_deref().unwrap_or("a cluster");
+            let what =
+                format!("Its stages apply, so --canary adds none. For {first} to go first, its Target needs");
             if needed.is_empty() {
                 needed.insert("a first stage with a `targetSelector` in that file".to_owned());
             }

@@ -50,6 +50,11 @@ impl Object {
         [&self.kind, &self.namespace, &self.name]
     }
 
+    /// Returns the [key](Self::key) that a reference in its spec names. `kind` stands for a missing one.
+    pub fn referred<'a>(&'a self, it: &'a Value, kind: &'a str) -> [&'a str; 3] {
+        [text_or(&it["kind"], kind), text_or(&it["namespace"], &self.namespace), text(&it["name"])]
+    }
+
     /// Returns the name of its resource for kubectl.
     pub fn resource(&self) -> String {
         let resource = KINDS.iter().find(|it| it.1 == self.kind).map_or("", |it| it.2);

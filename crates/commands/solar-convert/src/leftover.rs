@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use crate::application::{Application, Fate, Kind};
 use crate::input::{Cluster, Object, SOURCE};
-use crate::json::{items, text, text_or};
+use crate::json::items;
 use crate::kustomization::DELIVERED_SOURCES;
 
 /// What the edit in git does with a source.
@@ -91,11 +91,7 @@ pub(crate) fn used<'a>(home: &'a Cluster, object: &'a Object) -> Vec<[&'a str; 3
         .chain(items(&spec["include"]).iter().map(|it| &it["repository"]));
     let mut found = Vec::new();
     for it in references.filter(|it| it["name"].is_string()) {
-        let key @ [kind, namespace, name] = [
-            text_or(&it["kind"], "GitRepository"),
-            text_or(&it["namespace"], &object.namespace),
-            text(&it["name"]),
-        ];
+        let key @ [kind, namespace, name] = object.referred(it, "GitRepository");
         found.push(key);
         if kind == "HelmChart" && object.kind != kind {
             found.extend(home.get(kind, namespace, name).into_iter().flat_map(|it| used(home, it)));

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::application::{Application, Fate, Kind};
 use crate::family::{ancestors, reach};
-use crate::json::{items, put, text, text_or};
+use crate::json::{items, put};
 use crate::waiting::waits;
 
 /// The most entries of `spec.dependsOn`.
@@ -17,22 +17,12 @@ const FIELDS: [&str; 2] = ["dependsOn", "healthChecks"];
 
 /// Returns the indexes of the applications that each application names, for each of [`FIELDS`].
 fn named(all: &[Application<'_>]) -> [Vec<Vec<usize>>; 2] {
-    let index: BTreeMap<_, _> = all
-        .iter()
-        .enumerate()
-        .map(|(at, it)| ((&*it.home.name, &*it.object.kind, &*it.object.namespace, &*it.object.name), at))
-        .collect();
+    let index: BTreeMap<_, _> =
+        all.iter().enumerate().map(|(at, it)| ((&it.home.name, it.object.key()), at)).collect();
     let of = |it: &Application<'_>, field: &str| {
-        let named = items(&it.object.spec[field]).iter();
-        let keys = named.map(|other| {
-            (
-                &*it.home.name,
-                text_or(&other["kind"], &it.object.kind),
-                text_or(&other["namespace"], &it.object.namespace),
-                text(&other["name"]),
-            )
-        });
-        keys.filter_map(|key| index.get(&key).copied()).collect()
+        let keys =
+            items(&it.object.spec[field]).iter().map(|other| it.object.referred(other, &it.object.kind));
+        keys.filter_map(|key| index.get(&(&it.home.name, key)).copied()).collect()
     };
     FIELDS.map(|field| all.iter().map(|it| of(it, field)).collect())
 }

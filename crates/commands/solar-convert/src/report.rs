@@ -147,18 +147,15 @@ fn surroundings(clusters: &[&Cluster], moving: &[&Application<'_>]) -> Entries {
     const IMAGES: &str = "Image automation does not edit Releases. See `solar-controller docs pipelines#new-images-and-charts-with-renovate`";
     const CHAT: &str =
         "Notifications do not cover Releases. See `solar-controller docs operate#messages-in-a-chat`";
-    let mut found = Entries::new();
+    const SIGNS: &[(&str, &str, &str)] = &[
+        (IMAGES, "ImageUpdateAutomation", "argocd-image-updater.argoproj.io/"),
+        (CHAT, "Alert", "notifications.argoproj.io/"),
+    ];
     let others =
         clusters.iter().flat_map(|it| it.objects()).filter(|it| Kind::of(&it.group, &it.kind).is_none());
-    for object in others.chain(moving.iter().map(|it| it.object)) {
-        for (text, kind, prefix) in [
-            (IMAGES, "ImageUpdateAutomation", "argocd-image-updater.argoproj.io/"),
-            (CHAT, "Alert", "notifications.argoproj.io/"),
-        ] {
-            if object.kind == kind || object.has_key(prefix) {
-                found.entry(text.to_owned()).or_default().insert(object.title());
-            }
-        }
-    }
-    found
+    collect(others.chain(moving.iter().map(|it| it.object)).flat_map(|object| {
+        let found =
+            SIGNS.iter().filter(move |(_, kind, prefix)| object.kind == *kind || object.has_key(prefix));
+        found.map(move |it| (it.0, object.title()))
+    }))
 }
