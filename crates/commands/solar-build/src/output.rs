@@ -50,9 +50,8 @@ pub fn stream(objects: &[Object]) -> String {
 fn file_name(object: &Value) -> String {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let mut kind = text(&object["kind"]).to_lowercase();
-    if let Some((group, _)) =
-        text(&object["apiVersion"]).split_once('/').filter(|(it, _)| *it != solar_api::GROUP)
-    {
+    let group = crate::group(object);
+    if !["", solar_api::GROUP].contains(&group) {
         kind = format!("{kind}.{group}");
     }
     let parts = [text(&object["metadata"]["namespace"]), kind, text(&object["metadata"]["name"])];

@@ -220,13 +220,11 @@ fn chart(
             "spec.source.helm.namespace differs from its destination. A Release has one namespace for both",
         );
     }
+    let is_optional = helm["ignoreMissingValueFiles"] == true;
     for file in items(&helm["valueFiles"]).iter().map(text) {
         match values_file(application, checkouts, file, place) {
             Some(path) if checkouts.disk.text(&path).is_some() => application.values_files.push(path),
-            Some(_) if helm["ignoreMissingValueFiles"] != true => {
-                application.set_aside(format!("The values file {file} is missing. Add it to the checkout"));
-            }
-            Some(missing) => checkouts.note_optional(application, &missing),
+            Some(it) => checkouts.lacks(application, &it, &format!("values file {file}"), is_optional),
             None => {}
         }
     }

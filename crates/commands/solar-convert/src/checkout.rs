@@ -126,9 +126,13 @@ impl<'a> Checkouts<'a> {
         }
     }
 
-    /// Records that the old tool would start to read `path` if it existed.
-    pub fn note_optional(&self, application: &mut Application<'_>, path: &Path) {
-        application.inputs.insert((Input::OptionalFile, self.options.show(path)));
+    /// Records that `path` is missing, which `what` names. If it is optional, the old tool would read it once it exists.
+    pub fn lacks(&self, application: &mut Application<'_>, path: &Path, what: &str, is_optional: bool) {
+        if is_optional {
+            application.inputs.insert((Input::OptionalFile, self.options.show(path)));
+        } else {
+            application.set_aside(format!("The {what} is missing. Add it to the checkout"));
+        }
     }
 
     pub fn has(&self, folder: &Path, name: &str) -> bool {

@@ -159,13 +159,11 @@ fn from_template(
     }
     let Some(root) = sources::root(application, checkouts, namespace, reference) else { return };
     let Some(folder) = application.or_aside(checkouts.folder(&root, name)) else { return };
+    let is_optional = chart["ignoreMissingValuesFiles"] == true;
     for file in &files {
         match application.or_aside(inside(&root, &root, file)) {
             Some(path) if checkouts.disk.text(&path).is_some() => application.values_files.push(path),
-            Some(_) if chart["ignoreMissingValuesFiles"] != true => {
-                application.set_aside(format!("The values file {file} is missing. Add it to the checkout"));
-            }
-            Some(missing) => checkouts.note_optional(application, &missing),
+            Some(it) => checkouts.lacks(application, &it, &format!("values file {file}"), is_optional),
             None => {}
         }
     }

@@ -38,13 +38,11 @@ pub(crate) fn components(
     settings: &Value,
 ) -> Vec<PathBuf> {
     let mut found = Vec::new();
+    let is_optional = settings["ignoreMissingComponents"] == true;
     for path in items(&settings["components"]).iter().map(text) {
         match application.or_aside(inside(root, folder, path)) {
             Some(component) if checkouts.disk.list(&component).is_some() => found.push(component),
-            Some(_) if settings["ignoreMissingComponents"] != true => {
-                application.set_aside(format!("The component {path} is missing. Add it to the checkout"));
-            }
-            Some(missing) => checkouts.note_optional(application, &missing),
+            Some(it) => checkouts.lacks(application, &it, &format!("component {path}"), is_optional),
             None => {}
         }
     }

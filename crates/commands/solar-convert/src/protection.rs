@@ -41,13 +41,10 @@ pub(crate) fn of_data(all: &[Application<'_>], at: usize) -> Vec<String> {
     if parent.entries.is_empty() || !parent.has_inventory() {
         return vec![of_unlisted_data(parent, cluster, annotation)];
     }
-    let mut names = BTreeMap::<_, BTreeSet<&str>>::new();
-    for entry in
-        parent.entries.iter().filter(|it| WITH_DATA.contains(&(&it.group, &it.kind)) && is_name(&it.name))
-    {
-        names.entry((resource(&entry.kind), &*entry.namespace)).or_default().insert(&entry.name);
-    }
-    let calls = names.into_iter().map(|((resource, namespace), names)| {
+    let entries =
+        parent.entries.iter().filter(|it| WITH_DATA.contains(&(&it.group, &it.kind)) && is_name(&it.name));
+    let sorted: BTreeSet<_> = entries.map(|it| ((resource(&it.kind), &*it.namespace), &*it.name)).collect();
+    let calls = solar_build::grouped(sorted).into_iter().map(|((resource, namespace), names)| {
         let place = ["-n", namespace].into_iter().filter(|_| !namespace.is_empty());
         call(cluster, "protect", [annotation].into_iter().chain(place).chain([&*resource]).chain(names))
     });

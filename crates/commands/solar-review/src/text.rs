@@ -1,6 +1,6 @@
 //! A review as lines for people.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use solar_core::reporting::wording::{counted, grouped, listed_grouped};
 use solar_explain::escape;
@@ -117,12 +117,9 @@ pub fn details(group: &Group) -> Vec<Line> {
 
 /// Returns the names of all objects that change, in as few bytes as possible. Deletions come first.
 pub fn index(groups: &[Group]) -> Vec<String> {
-    let mut names: BTreeMap<_, BTreeSet<&str>> = BTreeMap::new();
-    for group in groups {
-        for it in group.objects.iter().flatten() {
-            names.entry((it.action, &group.release, &it.kind, &it.namespace)).or_default().insert(&it.name);
-        }
-    }
+    let objects = groups.iter().flat_map(|group| group.objects.iter().flatten().map(move |it| (group, it)));
+    let names = objects.map(|(group, it)| ((it.action, &group.release, &it.kind, &it.namespace), &*it.name));
+    let names = solar_build::grouped(names.collect::<BTreeSet<_>>());
     let (mut lines, mut section) = (Vec::new(), None);
     for ((action, release, kind, namespace), names) in names {
         if section.replace((action, release)) != Some((action, release)) {
