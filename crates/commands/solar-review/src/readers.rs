@@ -8,7 +8,7 @@ use crate::configuration::{self, Remedy};
 use crate::gains::may_be;
 use crate::objects::{Key, Objects};
 use crate::shared::content;
-use crate::summary::{JobResult, Part};
+use crate::summary::Part;
 use crate::{Address, Charts, Job, Resident, Side, Stay};
 
 /// One input of such a workload.
@@ -87,20 +87,4 @@ pub(crate) fn untried(
     };
     let read = changed.iter().filter(|it| new.as_ref().ok().is_none_or(|new| it.is_read_in(new, namespace)));
     (sentences, read.map(|it| it.key.clone()).collect())
-}
-
-/// Adds the `readings` to the parts at their positions, and a sentence for each changed Secret without any reader.
-pub(crate) fn add(parts: &mut [Part<'_>], readings: Vec<(usize, Reading)>) {
-    for (position, (sentences, read)) in readings {
-        if let JobResult::Compared(it) = &mut parts[position].finding {
-            it.untried.extend(sentences);
-            it.changed.retain(|it| !read.contains(&it.key));
-        }
-    }
-    for part in parts {
-        if let JobResult::Compared(it) = &mut part.finding {
-            let secrets = it.changed.iter().filter(|it| it.key.is_secret());
-            it.untried.extend(secrets.filter_map(|it| it.unread("A wrong password would pass all stages")));
-        }
-    }
 }

@@ -287,7 +287,12 @@ pub async fn review(
     let mut rendered = reviewer.claims.into_inner();
     Claims::share_kinds(rendered.values_mut().flatten().collect());
     let shared = shared::compare(&mut parts, &neighbours, &rendered);
-    readers::add(&mut parts, untried);
+    for (position, (sentences, read)) in untried {
+        if let JobResult::Compared(comparison) = &mut parts[position].finding {
+            comparison.untried.extend(sentences);
+            comparison.changed.retain(|it| !read.contains(&it.key));
+        }
+    }
     Ok(Review::of(parts, shared))
 }
 

@@ -192,7 +192,11 @@ impl Group {
                 random: it.random,
                 unseen: it.unseen,
                 // Without stages, no Target would try the change before the others anyway.
-                untried: if group.stages.is_empty() { BTreeSet::new() } else { it.untried },
+                untried: if group.stages.is_empty() {
+                    BTreeSet::new()
+                } else {
+                    &it.untried | &unread(&it.changed)
+                },
                 has_secret: it.has_secret,
                 ..group
             },
@@ -212,6 +216,12 @@ impl Group {
     fn may_change(&self) -> bool {
         self.has_failed() || self.objects.as_ref().is_some_and(|objects| !objects.is_empty())
     }
+}
+
+/// Returns a sentence for each Secret among the `changed` objects that no other workload reads, unless its own does.
+fn unread(changed: &[Changed]) -> BTreeSet<String> {
+    let secrets = changed.iter().filter(|it| it.key.is_secret());
+    secrets.filter_map(|it| it.unread("A wrong password would pass all stages")).collect()
 }
 
 fn subject(release: &str, first_target: &str, targets: usize) -> String {
