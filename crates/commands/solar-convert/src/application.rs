@@ -223,6 +223,7 @@ impl<'a> Application<'a> {
     /// Translates what HelmReleases and Kustomizations have in common.
     pub fn translate_flux_settings(&mut self) {
         let spec = &self.object.spec;
+        self.entries = crate::helm_release::inventory(self.object).into();
         self.helm("healthCheckExprs", spec["healthCheckExprs"].clone());
         if let Some(account) = spec["serviceAccountName"].as_str().filter(|it| !it.is_empty()) {
             self.helm("serviceAccountName", account);

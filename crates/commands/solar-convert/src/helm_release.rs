@@ -22,7 +22,6 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
     let spec = &object.spec;
     fields::check(application, fields::HELM_RELEASE, spec, "");
     application.translate_flux_settings();
-    application.entries = inventory(object).into();
     names(application);
     settings(application);
     if spec["values"].is_object() {

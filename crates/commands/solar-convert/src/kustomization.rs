@@ -8,7 +8,6 @@ use solar_input::documents;
 use crate::application::{Application, Content, Fate, Kind, Origin};
 use crate::checkout::Checkouts;
 use crate::generated::has_hash;
-use crate::helm_release::inventory;
 use crate::input::SOURCE;
 use crate::json::{is_set, items, put, text, text_or};
 use crate::scan::{Entry, Reader, Scan, Sign};
@@ -22,7 +21,6 @@ pub(crate) fn translate(application: &mut Application<'_>, checkouts: &Checkouts
     let spec = &object.spec;
     fields::check(application, fields::KUSTOMIZATION, spec, "");
     application.translate_flux_settings();
-    application.entries = inventory(object).into();
     settings(application);
     content(application, checkouts);
     let is_flux = |it: &Entry| {

@@ -95,9 +95,8 @@ pub(crate) fn root(
 
 /// Returns whether the source `reference` has its own rules for the files that it leaves out.
 pub(crate) fn has_ignore_rules(application: &Application<'_>, reference: &Value) -> bool {
-    let namespace = text_or(&reference["namespace"], &application.object.namespace);
-    let source = application.home.get(text(&reference["kind"]), namespace, text(&reference["name"]));
-    source.is_some_and(|it| is_set(&it.spec["ignore"]))
+    let [kind, namespace, name] = application.object.referred(reference, "");
+    application.home.get(kind, namespace, name).is_some_and(|it| is_set(&it.spec["ignore"]))
 }
 
 /// Returns the alias of a source and the folder in it, if all files of `artifact` have the same paths below that.

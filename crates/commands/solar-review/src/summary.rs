@@ -185,18 +185,14 @@ impl Group {
             JobResult::Unknown(why) => Self { doubt: Some(why), ..group },
             JobResult::LeftOut => Self { doubt: Some(LEFT_OUT.to_owned()), rendered: 0, ..group },
             JobResult::Compared(it) => Self {
+                // Without stages, no Target would try the change before the others anyway.
+                untried: if group.stages.is_empty() { BTreeSet::new() } else { all_untried(&it) },
                 chart_before: it.charts[0].clone(),
                 chart_after: it.charts[1].clone(),
                 objects: Some(it.objects),
                 faults: it.faults,
                 random: it.random,
                 unseen: it.unseen,
-                // Without stages, no Target would try the change before the others anyway.
-                untried: if group.stages.is_empty() {
-                    BTreeSet::new()
-                } else {
-                    &it.untried | &unread(&it.changed)
-                },
                 has_secret: it.has_secret,
                 ..group
             },
@@ -218,10 +214,11 @@ impl Group {
     }
 }
 
-/// Returns a sentence for each Secret among the `changed` objects that no other workload reads, unless its own does.
-fn unread(changed: &[Changed]) -> BTreeSet<String> {
+/// Adds a sentence for each Secret without a reader. Those that other workloads may read have left `changed` by now.
+fn all_untried(Comparison { changed, untried, .. }: &Comparison) -> BTreeSet<String> {
     let secrets = changed.iter().filter(|it| it.key.is_secret());
-    secrets.filter_map(|it| it.unread("A wrong password would pass all stages")).collect()
+    let unread = secrets.filter_map(|it| it.unread("A wrong password would pass all stages"));
+    untried.iter().cloned().chain(unread).collect()
 }
 
 fn subject(release: &str, first_target: &str, targets: usize) -> String {

@@ -122,11 +122,6 @@ impl Published<'_> {
     fn download(&self) -> Option<GitLock> {
         source::git(self.revision).and_then(|_| self.lock())
     }
-
-    fn is_one_package_with(&self, other: &Published<'_>) -> bool {
-        let (own, other) = (&self.revision.spec, &other.revision.spec);
-        own.repository == other.repository && own.package_name == other.package_name
-    }
 }
 
 /// Refuses an upgrade whose merge would take upstream changes for local ones, or the other way round.
@@ -134,6 +129,8 @@ fn check_upstreams(old: &Published<'_>, new: &Published<'_>, current: &Published
     let name = |it: &Published<'_>| it.revision.metadata.name.clone().unwrap_or_default();
     let lock = current.lock().ok_or("the Kptfile of currentPackage has no upstreamLock")?;
     let folder = |it: &GitLock| it.directory.trim_matches('/').to_owned();
+    let package =
+        |it: &Published<'_>| (it.revision.spec.repository.clone(), it.revision.spec.package_name.clone());
     let (own, download) = (upstream(old), old.download());
     // Porch writes the address of a repository in place of its name, and may put a folder before the package.
     // The number of a download says nothing about a tag in git.
@@ -145,13 +142,13 @@ fn check_upstreams(old: &Published<'_>, new: &Published<'_>, current: &Published
     if !is_revision && !is_commit {
         return Err(format!("currentPackage is from `{ref_}` in `{repo}`, not from oldUpstream `{base}`"));
     }
-    if !is_revision && old.is_one_package_with(current) {
+    if !is_revision && package(old) == package(current) {
         return Err(format!(
             "oldUpstream `{base}` may have the edits of currentPackage. Download commit `{commit}` as a package of its own, and name that"
         ));
     }
-    let is_same = download.zip(new.download()).map_or(old.is_one_package_with(new), |(from, to)| {
-        folder(&from) == folder(&to) && (from.repo == to.repo || old.is_one_package_with(new))
+    let is_same = download.zip(new.download()).map_or(package(old) == package(new), |(from, to)| {
+        folder(&from) == folder(&to) && (from.repo == to.repo || package(old) == package(new))
     });
     if !is_same {
         return Err(format!("newUpstream `{}` is of another package than oldUpstream", name(new)));

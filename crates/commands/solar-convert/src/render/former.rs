@@ -137,12 +137,10 @@ fn written_version(folder: &Path, disk: &dyn Disk) -> String {
 
 fn helm_release(application: &Application<'_>, disk: &dyn Disk) -> Call {
     let (object, spec) = (application.object, &application.object.spec);
-    let reference = &spec["chartRef"];
-    let namespace = text_or(&reference["namespace"], &object.namespace);
-    let source = application.home.get(text(&reference["kind"]), namespace, text(&reference["name"]));
-    let chart = source.map_or(&spec["chart"]["spec"], |it| &it.spec);
+    let [kind, namespace, name] = object.referred(&spec["chartRef"], "");
+    let chart = application.home.get(kind, namespace, name).map_or(&spec["chart"]["spec"], |it| &it.spec);
     let (version, defaults) = match &application.origin {
-        None if reference["kind"] == "OCIRepository" => (Version::WithDigest, None),
+        None if kind == "OCIRepository" => (Version::WithDigest, None),
         None => (Version::AsPackaged, None),
         Some(Origin { root, folder }) => {
             let (version, defaults) = (written_version(folder, disk), merged_files(root, chart, disk));
