@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use serde_json::{Value, json};
 
@@ -90,8 +90,10 @@ impl Fleet {
         let wrapper = tempfile::Builder::new().prefix("solar-build-").tempdir().map_err(unwritable)?;
         let start = wrapper.path().canonicalize().map_err(unwritable)?;
         // kustomize takes no absolute path of a folder.
-        let resource = root::relative(&start, &self.folder);
-        let kustomization = json!({ "resources": [resource], "buildMetadata": ["originAnnotations"] });
+        let up = start.components().skip(1).map(|_| Component::ParentDir);
+        let relative: PathBuf = up.chain(self.folder.components().skip(1)).collect();
+        let kustomization =
+            json!({ "resources": [relative.to_string_lossy()], "buildMetadata": ["originAnnotations"] });
         fs::write(start.join(kustomize::FILES[0]), kustomization.to_string()).map_err(unwritable)?;
         let objects = kustomize::run(context, &start).map_err(|why| vec![format!("{shown}: {why}")])?;
         crate::selection::warn_of_workloads(context, &shown, &objects);

@@ -62,7 +62,7 @@ use self::programs::Programs;
 pub use self::reads::Reads;
 use self::release::{Origin, Request};
 use self::root::Root;
-pub use self::root::{normalize, relative};
+pub use self::root::normalize;
 pub use self::sources::{Sources, is_manifest, overlooked};
 pub use self::unbuilt::Unbuilt;
 

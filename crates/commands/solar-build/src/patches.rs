@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::context::Context;
 use crate::objects::{Found, title};
-use crate::{Unbuilt, helm, kustomize, relative};
+use crate::{Unbuilt, helm, kustomize};
 
 /// Returns the objects that were `found` in `folder` after `patches`, which is a list in JSON.
 pub(crate) fn apply(
@@ -19,7 +19,8 @@ pub(crate) fn apply(
     let work = helm::temporary()?;
     let resource = if kustomize::file_in(folder).is_some() {
         // As an overlay, a patch finds a generated object by its name without the hash. kustomize refuses an absolute path.
-        relative(&work.path().canonicalize().map_err(|error| error.to_string())?, folder)
+        let depth = work.path().canonicalize().map_err(|error| error.to_string())?.iter().count() - 1;
+        format!("{}{}", "../".repeat(depth), folder.to_string_lossy().trim_start_matches('/'))
     } else {
         let items: Vec<_> = found.iter().map(|(_, object)| object).collect();
         let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });

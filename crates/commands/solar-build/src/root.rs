@@ -54,14 +54,6 @@ pub fn normalize(path: &Path) -> PathBuf {
     result
 }
 
-/// Returns the way from the folder `from` to `to`.
-pub fn relative(from: &Path, to: &Path) -> String {
-    let shared = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
-    let up = from.components().skip(shared).map(|_| Component::ParentDir);
-    let path: PathBuf = up.chain(to.components().skip(shared)).collect();
-    if path.as_os_str().is_empty() { ".".to_owned() } else { path.to_string_lossy().into_owned() }
-}
-
 impl Root {
     /// `path` has no links.
     pub fn new(path: PathBuf, ignored: BTreeSet<PathBuf>, absent: BTreeSet<PathBuf>) -> Self {

@@ -2,10 +2,10 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::rc::Rc;
 
-pub use solar_build::{normalize, relative};
+pub use solar_build::normalize;
 use solar_core::reporting::escape::word;
 
 use crate::application::Application;
@@ -191,6 +191,14 @@ pub(crate) fn inside(root: &Path, folder: &Path, path: &str) -> Result<PathBuf, 
     } else {
         Err(format!("The path {path} leaves its repository. Correct it"))
     }
+}
+
+/// Returns the way from the folder `from` to `to`.
+pub(crate) fn relative(from: &Path, to: &Path) -> String {
+    let shared = from.components().zip(to.components()).take_while(|(a, b)| a == b).count();
+    let up = from.components().skip(shared).map(|_| Component::ParentDir);
+    let path: PathBuf = up.chain(to.components().skip(shared)).collect();
+    if path.as_os_str().is_empty() { ".".to_owned() } else { path.to_string_lossy().into_owned() }
 }
 
 #[cfg(test)]
