@@ -6,8 +6,8 @@ use serde_json::Value;
 use solar_core::access::hostname::{self, Hostname};
 use solar_render::folder::Package;
 
-use crate::NO_PREFIX;
 use crate::check::own_kind;
+use crate::{NO_PREFIX, text};
 
 /// The namespace in the address of a chart whose Release names none.
 pub(crate) const DEFAULT_NAMESPACE: &str = "default";
@@ -54,10 +54,7 @@ impl Prefix {
             objects.filter(|it| it["kind"] == "Registry" && own_kind(it).is_ok_and(|it| it.is_some()));
         let registries = registries.map(|it| {
             let spec = &it["spec"];
-            (
-                Hostname::parse(spec["hostname"].as_str().unwrap_or_default()).to_string(),
-                spec["layout"] == "flat",
-            )
+            (Hostname::parse(text(&spec["hostname"])).to_string(), spec["layout"] == "flat")
         });
         let containing = registries.filter(|(it, _)| !it.is_empty() && hostname::is_within(&address, it));
         let (top, is_flat) = containing.max_by_key(|(it, is_flat)| (it.len(), *is_flat))?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use solar_api::ReleaseSpec;
-use solar_build::{Object, check};
+use solar_build::{Object, check, text};
 use solar_core::naming::object::ObjectName;
 use solar_explain::escape;
 
@@ -84,8 +84,7 @@ pub(super) fn other_kinds(old: &[Object], new: &[Object], namespace: &str, repor
     const UNLESS_APPLY: &str = ", if kubectl, Flux or Argo CD prunes it. `apply` keeps it";
     let [old, new] = [old, new].map(|objects| {
         let others = objects.iter().filter(|it| check::own_kind(&it.value) == Ok(None));
-        let key =
-            |it: &Object| (it.value["kind"].as_str().unwrap_or_default().to_owned(), name_of(it, namespace));
+        let key = |it: &Object| (text(&it.value["kind"]).to_owned(), name_of(it, namespace));
         others.map(key).collect::<BTreeSet<_>>()
     });
     for (kind, name) in old.difference(&new) {
