@@ -24,6 +24,9 @@ spec:
     - jsonPath: .status.summary.reason
       name: Reason
       type: string
+    - jsonPath: .status.summary.commit
+      name: Commit
+      type: string
     - jsonPath: .status.chart.version
       name: Chart
       type: string
@@ -1074,6 +1077,33 @@ spec:
                 items:
                   type: string
                 type: array
+              approvals:
+                description: The last 32 approvals of the revisions that are kept.
+                items:
+                  description: Allows one revision to enter one stage.
+                  properties:
+                    by:
+                      description: >-
+                        Who gave it, as the client claims. Anyone who may edit the Release can write
+                        any name.
+                      nullable: true
+                      type: string
+                    revision:
+                      description: The revision, as in `status.rollout.revision`.
+                      type: string
+                    stage:
+                      description: Name of the stage.
+                      type: string
+                    time:
+                      description: When it was given, as the client states it.
+                      format: date-time
+                      nullable: true
+                      type: string
+                  required:
+                  - revision
+                  - stage
+                  type: object
+                type: array
               changes:
                 description: When it was last changed, and last accepted after a restore.
                 nullable: true
@@ -1393,6 +1423,27 @@ spec:
                   required:
                   - name
                   - namespace
+                  - revision
+                  - stage
+                  type: object
+                type: array
+              passes:
+                description: The last 64 stages that these revisions have passed.
+                items:
+                  description: A revision has passed a stage.
+                  properties:
+                    revision:
+                      description: The revision.
+                      type: string
+                    stage:
+                      description: Name of the stage.
+                      type: string
+                    time:
+                      description: When the stage ended.
+                      format: date-time
+                      nullable: true
+                      type: string
+                  required:
                   - revision
                   - stage
                   type: object
@@ -1951,12 +2002,36 @@ spec:
                   `status` show them.
                 nullable: true
                 properties:
+                  commit:
+                    description: The commit that it asks for, abbreviated.
+                    nullable: true
+                    type: string
                   hold:
                     description: >-
                       The reason in `status.held` of the Target that the condition `Deliverable`
                       names.
                     nullable: true
                     type: string
+                  notCurrent:
+                    description: The first 20 workloads that are not current, the worst first.
+                    items:
+                      description: A Release on one Target.
+                      properties:
+                        runs:
+                          description: The version and the commit that its cluster has reported, unless it is updating.
+                          nullable: true
+                          type: string
+                        state:
+                          description: Its state.
+                          type: string
+                        target:
+                          description: The Target as `NAMESPACE/NAME`.
+                          type: string
+                      required:
+                      - state
+                      - target
+                      type: object
+                    type: array
                   progress:
                     description: How many of its workloads are current, such as `2/3`.
                     nullable: true

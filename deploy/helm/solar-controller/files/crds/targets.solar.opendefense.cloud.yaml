@@ -357,6 +357,27 @@ spec:
                   For each namespace, a hash of the labels, bindings, Registries and grants that
                   the conditions describe.
                 type: object
+              replaced:
+                description: The replaced revisions that the cluster may still report; at most 64.
+                items:
+                  description: A revision that a later bootstrap chart has replaced.
+                  properties:
+                    digest:
+                      description: The digest of its release chart.
+                      type: string
+                    revision:
+                      description: The ReleaseRevision as `NAMESPACE/NAME`.
+                      type: string
+                    version:
+                      description: The last bootstrap version that had it.
+                      format: int64
+                      type: integer
+                  required:
+                  - digest
+                  - revision
+                  - version
+                  type: object
+                type: array
               reportRequestTime:
                 description: When a rollout last asked for a new report. An agent answers at once.
                 format: date-time
