@@ -3,6 +3,8 @@
 
 /// The target of spans that only traces contain, and not log lines.
 pub const TRACES_ONLY: &str = "traces";
+/// The target of the audit log's lines.
+pub const AUDIT: &str = "solar_controller::audit";
 
 #[cfg(feature = "otlp")]
 mod exported {

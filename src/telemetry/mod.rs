@@ -22,10 +22,8 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Layer as _};
 
 use self::traces::BoxedLayer;
-use crate::adapters::traces::TRACES_ONLY;
+use crate::adapters::traces::{AUDIT, TRACES_ONLY};
 
-/// The target of the audit log's lines.
-pub(crate) const AUDIT: &str = "solar_controller::audit";
 /// Disables kube's log lines about responses, whatever `SOLAR_LOG` says.
 const KUBE_ANSWERS: &str = "kube_client::client=off";
 /// The crates of this project. They log no secrets at any level.

@@ -5,7 +5,7 @@ use solar_core::reporting::condition::fit_text;
 use solar_core::reporting::escape;
 
 use super::app::App;
-use crate::telemetry::AUDIT;
+use crate::adapters::traces::AUDIT;
 
 /// The most bytes of a value. Two names with their slash fit.
 const MAX_VALUE: usize = 512;
