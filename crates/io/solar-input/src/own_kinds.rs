@@ -69,7 +69,11 @@ fn mistake(root: &Node) -> Option<(u32, String)> {
 /// Leaves errors of syntax to the caller. JSON is read as YAML, whose parser keeps repeated keys and the text of numbers.
 pub(super) fn check(text: &str) -> Result<(), String> {
     let json: Result<Vec<&RawValue>, _> = serde_json::Deserializer::from_str(text).into_iter().collect();
-    let parts = json.map_or_else(|_| vec![text], |all| all.into_iter().map(RawValue::get).collect());
+    // A node only knows its line within its document.
+    let parts = json.map_or_else(
+        |_| text.split("\n---").collect(),
+        |all| Vec::from_iter(all.into_iter().map(RawValue::get)),
+    );
     for part in parts.into_iter().filter(|it| may_be_in(it)) {
         if let Some((line, why)) = kyaml::parse(part).iter().flatten().find_map(|it| mistake(&it.root)) {
             let before = text[..text.find(part).unwrap_or_default()].matches('\n').count();
