@@ -70,10 +70,10 @@ fn mistake(root: &Node) -> Option<(u32, String)> {
 pub(super) fn check(text: &str) -> Result<(), String> {
     let json: Result<Vec<&RawValue>, _> = serde_json::Deserializer::from_str(text).into_iter().collect();
     // A node only knows its line within its document.
-    let parts = json.map_or_else(
-        |_| text.split("\n---").collect(),
-        |all| Vec::from_iter(all.into_iter().map(RawValue::get)),
-    );
+    let parts: Vec<&str> = match json {
+        Ok(all) => all.into_iter().map(RawValue::get).collect(),
+        Err(_) => text.split("\n---").collect(),
+    };
     for part in parts.into_iter().filter(|it| may_be_in(it)) {
         if let Some((line, why)) = kyaml::parse(part).iter().flatten().find_map(|it| mistake(&it.root)) {
             let before = text[..text.find(part).unwrap_or_default()].matches('\n').count();
