@@ -319,7 +319,7 @@ mod tests {
     #[test]
     fn the_help_has_the_groups_and_the_options() {
         let help = grouped(Cli::command()).render_help().to_string();
-        for part in ["Usage: solar-controller", "\nFor everyone:\n  status           Show how", "--version"] {
+        for part in ["Usage: solar-controller", "\nFor everyone:\n  status           Show the", "--version"] {
             assert!(help.contains(part), "{part}: {help}");
         }
         assert!(!help.contains("Commands:") && !help.contains("\n  reference"), "{help}");
