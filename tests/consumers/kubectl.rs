@@ -478,8 +478,8 @@ fn apply_delivers_the_example_repository_to_dev_as_the_readme_shows() {
         assert!(ran.status.success(), "{ran:?}");
         String::from_utf8(ran.stdout).unwrap()
     };
-    let commit = &shown.split_once("Applied commit ").unwrap().1[..8];
-    let printed = apply().replace(&repository.git(&["rev-parse", "HEAD"])[..8], commit);
+    let commit = &shown.split_once("Applied commit ").unwrap().1[..7];
+    let printed = apply().replace(&repository.git(&["rev-parse", "HEAD"])[..7], commit);
     let mut lines = printed.lines();
     for line in shown.lines().filter(|it| it.trim() != "...") {
         assert!(lines.any(|it| it == line), "`{line}` is not in {printed}");

@@ -88,7 +88,7 @@ fn a_thaw_lists_what_has_waited_since_its_own_freeze() {
         repository.git(&["checkout", "--quiet", "."]);
         ran
     };
-    thaw(&["on 1 Target, in stage 2", "+  host: moved", &format!("waited since commit {}", &before[..8])]);
+    thaw(&["on 1 Target, in stage 2", "+  host: moved", &format!("waited since commit {}", &before[..7])]);
 
     add_cluster(&repository, "c");
     commit("web/map.yaml", "text: a", "text: b");

@@ -46,7 +46,7 @@ fn a_changed_release_names_its_commit_until_it_is_patched() {
         team.release("web", &format!("{spec}, values: {{a: 1, gone: null, half: 0.5, whole: 1.0}}"));
         team.release("db", "");
         let first = team.repository.commit("Add both");
-        let next = format!("wait --commit {first:.8} -n {}\n", team.namespace);
+        let next = format!("wait --commit {first:.7} -n {}\n", team.namespace);
         team.apply("").gives(0, &["2 created", &next]);
         assert_eq!(named("web").as_ref(), Some(&first));
 
