@@ -10,7 +10,7 @@ use solar_core::delivery::WorkloadState::{Behind, Current, Failed, NotConfirmed,
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::{counted, grouped};
 use solar_core::store::table::IndexKey;
-use solar_explain::fleet::{Counts, HELD, State};
+use solar_explain::fleet::{HELD, State};
 use solar_explain::grid::{Cell, Grid};
 use solar_explain::phase::Phase;
 use solar_explain::standing::Standing::{self, Worst};
@@ -54,9 +54,7 @@ impl Totals {
     }
 
     fn bar(&self) -> Markup {
-        let mut counts = Counts::default();
-        self.0.iter().for_each(|(standing, count)| counts[standing.phase()] += count);
-        parts::bar(&counts, self.total())
+        parts::bar(self.0.iter().map(|(standing, count)| (standing.phase(), *count)), self.total())
     }
 }
 
@@ -377,15 +375,15 @@ fn table(snapshot: &Snapshot, memo: &mut Memo, grid: &Grid<'_>, filter: &Filter,
     let page = filter.page(rows.len(), ROWS);
     let rows: Vec<_> =
         rows.iter().skip((page.0 - 1) * ROWS).take(ROWS).map(|row| (row, memo.row(grid, row.name))).collect();
-    let mut uses: BTreeMap<&ObjectName, Counts> = BTreeMap::new();
+    let mut uses: BTreeMap<&ObjectName, Vec<Phase>> = BTreeMap::new();
     for (release, cell) in rows.iter().flat_map(|(.., cells)| &cells.0) {
-        uses.entry(release).or_default().add(cell.phase);
+        uses.entry(release).or_default().push(cell.phase);
     }
     let mut releases: Vec<_> = uses.keys().copied().collect();
     releases.sort_by_cached_key(|it| {
         let is_chosen = filter.get("release").is_some_and(|name| is_named(it, name));
         let is_rolling = snapshot.cache.releases.get(it).is_some_and(|it| release::is_rolling(it));
-        std::cmp::Reverse((is_chosen, uses[it][Phase::Failed] > 0, is_rolling, uses[it].total()))
+        std::cmp::Reverse((is_chosen, uses[it].contains(&Phase::Failed), is_rolling, uses[it].len()))
     });
     let columns: Vec<_> = releases.iter().take(COLUMNS).copied().collect();
     html! {

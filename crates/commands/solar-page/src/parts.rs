@@ -12,7 +12,7 @@ use solar_core::naming::object::ObjectName;
 use solar_core::reporting::condition::fit_text;
 use solar_core::reporting::wording::grouped;
 use solar_explain::advice::{self, Advice};
-use solar_explain::fleet::{Counts, INSTALL_FAILED, State};
+use solar_explain::fleet::{INSTALL_FAILED, State};
 use solar_explain::grid::Cell;
 use solar_explain::phase::Phase;
 use solar_explain::standing::Standing;
@@ -289,9 +289,13 @@ pub(super) fn cell(cell: &Cell) -> Markup {
 }
 
 /// A bar with a part for each phase. The rest up to `total` stays empty.
-pub(super) fn bar(counts: &Counts, total: usize) -> Markup {
+pub(super) fn bar(counts: impl IntoIterator<Item = (Phase, usize)>, total: usize) -> Markup {
+    let mut sums = BTreeMap::<Phase, usize>::new();
+    for (phase, count) in counts {
+        *sums.entry(phase).or_default() += count;
+    }
     let mut end = 0;
-    let parts = counts.iter().rev().filter(|(_, count)| *count > 0).map(|(phase, count)| {
+    let parts = sums.into_iter().rev().filter(|(_, count)| *count > 0).map(|(phase, count)| {
         end += count;
         (phase, end - count, count)
     });

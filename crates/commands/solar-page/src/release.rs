@@ -14,7 +14,6 @@ use solar_core::reporting::condition;
 use solar_core::reporting::wording::{counted, grouped};
 use solar_core::rollout::{id_in, installed, target_name};
 use solar_explain::advice::{self, Advice};
-use solar_explain::fleet::Counts;
 use solar_explain::grid::{ACCEPTED, Cell, Grid};
 use solar_explain::lines::{self, Line};
 use solar_explain::phase::Phase;
@@ -87,13 +86,11 @@ pub(super) fn stage(stage: &StageStatus) -> Markup {
     let (StageStatus { name, done, pending, failed, silent, unchanged, .. }, total) =
         (stage, &stage.changed());
     let count = |number: &i32| usize::try_from(*number).unwrap_or_default();
-    let mut counts = Counts::default();
-    for (phase, number) in [(Phase::Updating, pending), (Phase::Failed, failed), (Phase::Silent, silent)] {
-        counts[phase] = count(number);
-    }
-    let legend = parts::legend(counts.iter().rev().map(|(phase, count)| (phase, parts::slug(phase), count)));
-    counts[Phase::Ready] = count(done);
-    html! { b { (text(name)) } (parts::bar(&counts, count(total))) span { (grouped(count(done))) " of " (grouped(count(total))) " done " @if let Some(it) = unchanged { "(" (grouped(count(it))) " unchanged) " } (legend) } }
+    let open = [(Phase::Updating, pending), (Phase::Silent, silent), (Phase::Failed, failed)];
+    let open = open.map(|(phase, number)| (phase, count(number)));
+    let legend = parts::legend(open.map(|(phase, number)| (phase, parts::slug(phase), number)));
+    let bar = parts::bar(open.into_iter().chain([(Phase::Ready, count(done))]), count(total));
+    html! { b { (text(name)) } (bar) span { (grouped(count(done))) " of " (grouped(count(total))) " done " @if let Some(it) = unchanged { "(" (grouped(count(it))) " unchanged) " } (legend) } }
 }
 
 /// The numbers of workloads by their states, the best first.
@@ -124,18 +121,17 @@ pub(super) fn table(snapshot: &Snapshot, lines: impl Iterator<Item = Line>) -> M
 }
 
 fn row(snapshot: &Snapshot, line: &Line) -> Markup {
-    let (name, mut counts) = (target_name(&line.release, ""), Counts::default());
-    for (state, count) in line.workloads.into_iter().flat_map(WorkloadState::present) {
-        counts[Standing::Worst(state).phase()] += count;
-    }
+    let (name, workloads) = (target_name(&line.release, ""), line.workloads.unwrap_or_default());
+    let total: usize = WorkloadState::present(workloads).map(|(_, count)| count).sum();
+    let counts = WorkloadState::present(workloads).map(|(it, count)| (Standing::Worst(it).phase(), count));
     let conditions = snapshot.cache.releases.get(&name).into_iter().flat_map(|it| it.status.get().conditions);
     let phase =
         conditions.filter(|it| line.reason.as_ref() == Some(&it.reason)).map(|it| phase_of(&it)).min();
     html! { tr {
         th scope="row" { (link("releases", &name)) }
         td data-label="Wants" { (text(line.wants.as_deref().unwrap_or("unknown"))) }
-        td { (parts::bar(&counts, counts.total())) }
-        td { @if counts.total() == 0 { span.soft { (line.counts()) } } (legend(line.workloads.unwrap_or_default())) }
+        td { (parts::bar(counts, total)) }
+        td { @if total == 0 { span.soft { (line.counts()) } } (legend(workloads)) }
         td { @if let Some(reason) = &line.reason { (badge(phase.unwrap_or_default().min(Phase::Idle), reason)) } }
     } }
 }

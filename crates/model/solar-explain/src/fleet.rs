@@ -1,7 +1,6 @@
 //! The summary of all Targets: how many are ready, and why the others are not.
 
 use std::collections::BTreeMap;
-use std::ops::{Index, IndexMut};
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
@@ -34,49 +33,6 @@ pub const DELETING: &str = "Deleting";
 const MAX_MESSAGE: usize = 300;
 /// The most causes in a summary, and the most changes that wait.
 const MAX_CAUSES: usize = 20;
-
-/// A number for each phase.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counts([usize; Phase::ALL.len()]);
-
-impl Counts {
-    /// Counts one more.
-    pub fn add(&mut self, phase: Phase) {
-        self[phase] += 1;
-    }
-
-    /// Returns the sum.
-    pub fn total(&self) -> usize {
-        self.0.iter().sum()
-    }
-
-    /// Returns each phase with its number.
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (Phase, usize)> {
-        Phase::ALL.into_iter().zip(self.0)
-    }
-}
-
-impl Index<Phase> for Counts {
-    type Output = usize;
-
-    fn index(&self, phase: Phase) -> &usize {
-        &self.0[phase as usize]
-    }
-}
-
-impl IndexMut<Phase> for Counts {
-    fn index_mut(&mut self, phase: Phase) -> &mut usize {
-        &mut self.0[phase as usize]
-    }
-}
-
-impl FromIterator<Phase> for Counts {
-    fn from_iter<I: IntoIterator<Item = Phase>>(phases: I) -> Self {
-        let mut counts = Self::default();
-        phases.into_iter().for_each(|phase| counts.add(phase));
-        counts
-    }
-}
 
 /// What is known about a Target.
 #[derive(Clone, Debug, PartialEq)]

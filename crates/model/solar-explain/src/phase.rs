@@ -26,9 +26,6 @@ pub enum Phase {
 }
 
 impl Phase {
-    /// All phases, in their order.
-    pub const ALL: [Self; 5] = [Self::Failed, Self::Silent, Self::Updating, Self::Idle, Self::Ready];
-
     /// Returns what an object of `kind` needs because of `condition`.
     #[allow(clippy::unnested_or_patterns, reason = "each line is a row of the table")]
     pub fn of(kind: &str, condition: &Condition) -> Self {
