@@ -53,7 +53,7 @@ pub fn build(drafts: &Drafts<'_>, options: &Options<'_>, access: Access<'_>) -> 
     let mirror = Mirror::of(path)?;
     drafts.files.iter().try_for_each(|(file, text)| mirror.put(file, text))?;
     let (ignored, absent) = checkout.map(|it| (it.ignored, it.absent)).unwrap_or_default();
-    let root = Root::new(path.to_owned(), ignored, absent).with_stand_in(mirror.top());
+    let root = Root::new(path.to_owned(), ignored, absent).with_stand_in(&mirror.top);
     let context = &Context::new(root, &programs, access);
 
     let (mut finder, mut requests) = (Finder::new(&context.root, checkout_top.as_deref()), Vec::new());
@@ -97,7 +97,7 @@ fn kustomize_with(context: &Context<'_>, folder: &Path, kustomization: &Value) -
     let name = kustomize::file_in(folder).unwrap_or(kustomize::FILES[0]);
     mirror.put(&folder.join(name), &kustomization.to_string())?;
     let root = Root::new(context.root.path().to_owned(), BTreeSet::new(), BTreeSet::new());
-    let own = Context::new(root.with_stand_in(mirror.top()), context.programs, context.access);
+    let own = Context::new(root.with_stand_in(&mirror.top), context.programs, context.access);
     let place = mirror.place(folder)?;
     let fault = kustomize::Inputs::of(&own, &place).into_first_error();
     let printed = || kustomize::printed(&own, &place).map_err(|why| why.to_string());

@@ -26,7 +26,7 @@ pub(crate) struct Fleet {
 pub(crate) fn find(context: &Context<'_>, files: &[Candidate<'_>]) -> Vec<Fleet> {
     let by_folder: BTreeMap<_, _> =
         files.iter().filter(|it| it.is_kustomization()).map(|it| (&it.folder, it)).collect();
-    let all = by_folder.keys().map(|folder| Fleet::new(context, folder));
+    let all = by_folder.keys().map(|it| Fleet { inputs: Inputs::of(context, it), folder: it.into() });
     let mut found: Vec<_> = all.filter(|it| it.inputs.has_own_kinds).collect();
     let is_part = |own: &&Fleet| {
         let mut others = found.iter().filter(|it| it.folder != own.folder);
@@ -50,10 +50,6 @@ pub(crate) fn check_unused(context: &Context<'_>, folder: &Path) -> Result<(), S
 }
 
 impl Fleet {
-    pub fn new(context: &Context<'_>, folder: &Path) -> Self {
-        Self { inputs: Inputs::of(context, folder), folder: folder.to_owned() }
-    }
-
     /// Returns whether kustomize reads `file`.
     pub fn reads(&self, file: &Candidate<'_>) -> bool {
         self.inputs.paths.contains(if file.is_kustomization() { &file.folder } else { &file.real })

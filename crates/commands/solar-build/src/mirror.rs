@@ -10,7 +10,7 @@ use tempfile::TempDir;
 pub(crate) struct Mirror {
     original: PathBuf,
     /// The stand-in, without links.
-    top: PathBuf,
+    pub top: PathBuf,
     _temporary: TempDir,
 }
 
@@ -23,10 +23,6 @@ impl Mirror {
             Ok(Self { original: original.to_owned(), top, _temporary: temporary })
         };
         make().map_err(unwritable)
-    }
-
-    pub fn top(&self) -> &Path {
-        &self.top
     }
 
     /// Returns the place that stands for `path`.
@@ -93,7 +89,7 @@ mod tests {
             mirror.put(&at(file), "draft").unwrap();
         }
         assert!(mirror.put(&at("../outside"), "draft").is_err());
-        let read = |file: &str| fs::read_to_string(mirror.top().join(file)).unwrap();
+        let read = |file: &str| fs::read_to_string(mirror.top.join(file)).unwrap();
         assert_eq!(["a/b/old", "a/new/file", "a/new/../other"].map(read), ["draft", "draft", "original"]);
         drop(mirror);
         assert_eq!(fs::read_to_string(at("a/b/old")).unwrap(), "original");

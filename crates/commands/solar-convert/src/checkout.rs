@@ -77,12 +77,9 @@ impl<'a> Checkouts<'a> {
             })
         };
         let url = without_login(url);
+        let written = if revision.is_empty() { "HEAD" } else { revision };
         let Some(at) = find(Some(name)).or_else(|| find(None).filter(|_| is_usual)) else {
-            let suffix = if is_usual {
-                String::new()
-            } else {
-                format!("#{}", if revision.is_empty() { "HEAD" } else { revision })
-            };
+            let suffix = if is_usual { String::new() } else { format!("#{written}") };
             let folder = format!(
                 "sources/{}",
                 slug(&format!("{}{suffix}", wanted.rsplit('/').next().unwrap_or_default()), 63)
@@ -101,7 +98,7 @@ impl<'a> Checkouts<'a> {
         };
         let folder = &self.options.repositories[at].folder;
         let shown = self.options.show(folder);
-        let followed = format!("{url}#{}", if revision.is_empty() { "HEAD" } else { revision });
+        let followed = format!("{url}#{written}");
         application.inputs.extend(
             match (snapshot::is_fixed(revision), self.options.output.starts_with(folder)) {
                 (false, false) => Some((Input::Branch, format!("{followed} in {shown}"))),

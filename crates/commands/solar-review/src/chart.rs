@@ -97,6 +97,7 @@ impl Chart {
         let mut versions =
             templates.iter().flat_map(|it| actions(it)).filter(|it| it.contains(".Chart.Version"));
         let minds_digest = versions.any(|it| !it.contains("replace \"+\"") || title.len() > MAX_SHORT_TITLE);
+        let flux_version = edited::version_with_digest(&version);
         let has_packed_subchart = files.keys().any(|path| path.rsplit('.').next() == Some("tgz"));
         let remedy = if !files.contains_key("folder.json") {
             Remedy::Checksum
@@ -108,7 +109,7 @@ impl Chart {
         Ok(Self {
             title,
             with_next_revision: calls("Revision").then(|| edited::with_next_revision(&files)).flatten(),
-            with_digest: minds_digest.then(|| edited::with_digest(&files, &version)).flatten(),
+            with_digest: minds_digest.then(|| edited::with_version(&files, &flux_version)).flatten(),
             probes_apis: calls("APIVersions") || has_packed_subchart,
             unseen: unseen.into_iter().filter(|(applies, _)| *applies).map(|(_, what)| what).collect(),
             has_lookup: calls("lookup"),

@@ -28,11 +28,7 @@ fn pack(files: &Files, edit: &dyn Fn(&str, &str) -> Option<String>) -> Option<By
     Some(archive.into_inner().ok()?.finish().ok()?.into())
 }
 
-/// Returns the chart with a digest in its `version`, as Flux installs it.
-pub(crate) fn with_digest(files: &Files, version: &str) -> Option<Bytes> {
-    with_version(files, &version_with_digest(version))
-}
-
+/// Returns `version` with a digest, as Flux installs the chart.
 pub(crate) fn version_with_digest(version: &str) -> String {
     format!("{}+0123456789ab", version.trim_start_matches('v').split('+').next().unwrap_or_default())
 }

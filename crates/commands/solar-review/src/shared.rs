@@ -182,37 +182,25 @@ impl Shared {
         }
     }
 
-    fn doubt(&mut self, pair: &Pair<'_>, object: &ObjectChange, why: &str) {
-        let doubt = format!(
-            "{}: it is not known whether Release {} also has {}: {why}",
-            pair.subject(),
-            pair.other.release,
-            object.title()
-        );
-        self.doubts.entry(pair.key()).or_insert(doubt);
-    }
-
     fn compare(&mut self, objects: &mut [&mut ObjectChange], neighbour: &Neighbour<'_>, rendered: &Rendered) {
         let Some(pair) = Pair::of(neighbour) else { return };
         let claims = rendered.get(&content(&pair.other.side));
         self.find_inhabited(&pair, objects, claims.and_then(|it| it.as_ref().ok()));
         self.find_made_by_flux(&pair, objects);
-        match claims {
-            _ if pair.is_one_owner() => {}
-            Some(Ok(claims)) => self.find_owned(&pair, objects, claims),
+        let (doubtful, why) = match claims {
+            _ if pair.is_one_owner() => return,
+            Some(Ok(claims)) => return self.find_owned(&pair, objects, claims),
             // Otherwise one chart that needs `valuesFrom` would put a doubt on every new object of its Targets.
             Some(Err(why)) => {
                 let namespaces = (&*pair.own.namespace, &*pair.other.side.setup.namespace);
-                if let Some(object) = objects.iter().find(|it| claims::is_within_reach(it, namespaces)) {
-                    self.doubt(&pair, object, why);
-                }
+                (objects.iter().find(|it| claims::is_within_reach(it, namespaces)), why.as_str())
             }
-            None => {
-                if let Some(object) = objects.first() {
-                    self.doubt(&pair, object, LEFT_OUT);
-                }
-            }
-        }
+            None => (objects.first(), LEFT_OUT),
+        };
+        let Some(object) = doubtful else { return };
+        let (subject, other, title) = (pair.subject(), &pair.other.release, object.title());
+        let doubt = format!("{subject}: it is not known whether Release {other} also has {title}: {why}");
+        self.doubts.entry(pair.key()).or_insert(doubt);
     }
 }
 
