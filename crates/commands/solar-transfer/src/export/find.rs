@@ -14,7 +14,7 @@ use solar_terminal::say;
 use super::delivery::Delivery;
 use super::doubts::Doubts;
 use super::images::Need;
-use super::platform::{self, Platform, Selection};
+use super::platform::{self, Platform};
 use super::source::{Source, each};
 use super::wanted::{Role, Wanted};
 use super::workload::{covers, words};
@@ -138,14 +138,14 @@ impl Search<'_> {
         }
         let note = |text: &str| say(&escape::line(&format!("{} {text}.", image.address)));
         match platform::select(&self.source.manifest(&digest), self.platforms) {
-            Selection::Everything => {}
-            Selection::Part(_) if image.digest.is_some() => {
+            None => {}
+            Some(_) if image.digest.is_some() => {
                 note("keeps all platforms, because Pods ask for its digest");
             }
-            Selection::Part(_) if !found.is_empty() => {
+            Some(_) if !found.is_empty() => {
                 note("keeps all platforms, because its digest is signed");
             }
-            Selection::Part(index) => {
+            Some(index) => {
                 digest = self.source.keep(image, Digest::of(index.as_bytes()), index.into())?;
                 note(&format!("gets the digest {digest}, because it loses platforms"));
             }

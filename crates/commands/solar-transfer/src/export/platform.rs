@@ -14,14 +14,6 @@ pub struct Platform {
     variant: Option<String>,
 }
 
-/// What remains of a manifest or an index.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Selection {
-    Everything,
-    /// A new index.
-    Part(String),
-}
-
 impl Platform {
     /// Parses `OS/ARCH[/VARIANT]`.
     pub fn parse(text: &str) -> Result<Self, String> {
@@ -53,23 +45,17 @@ pub(super) fn missing(index_or_config: &[u8], platforms: &[Platform]) -> Option<
     Some(format!("{}/{}", absent.os, absent.architecture))
 }
 
-/// Keeps the images for `platforms` in an index, with their attestations.
-pub(super) fn select(manifest: &[u8], platforms: &[Platform]) -> Selection {
-    let mut index: Value = serde_json::from_slice(manifest).unwrap_or_default();
-    let Some(listed) =
-        index.get_mut("manifests").and_then(Value::as_array_mut).filter(|_| !platforms.is_empty())
-    else {
-        return Selection::Everything;
-    };
+/// Keeps the images for `platforms` in an index, with their attestations. Returns the new index, or `None` if everything stays.
+pub(super) fn select(manifest: &[u8], platforms: &[Platform]) -> Option<String> {
+    let mut index: Value = serde_json::from_slice(manifest).ok()?;
+    let listed = index.get_mut("manifests")?.as_array_mut().filter(|_| !platforms.is_empty())?;
     let is_wanted =
         |it: &&Value| it["platform"].is_null() || platforms.iter().any(|one| one.matches(&it["platform"]));
     let wanted: Vec<Value> = listed.iter().filter(is_wanted).map(|it| it["digest"].clone()).collect();
     let before = listed.len();
     listed.retain(|it| wanted.contains(&it["digest"]) || wanted.contains(&it["annotations"][ATTESTS]));
-    match listed.len() {
-        length if length == 0 || length == before => Selection::Everything,
-        _ => Selection::Part(index.to_string()),
-    }
+    let is_part = !listed.is_empty() && listed.len() < before;
+    is_part.then(|| index.to_string())
 }
 
 #[cfg(test)]
@@ -90,23 +76,21 @@ mod tests {
             attestation,
         ];
         let part = |kept: &[usize]| {
-            Selection::Part(
-                json!({ "manifests": kept.iter().map(|it| &all[*it]).collect::<Vec<_>>() }).to_string(),
-            )
+            Some(json!({ "manifests": kept.iter().map(|it| &all[*it]).collect::<Vec<_>>() }).to_string())
         };
         for (platforms, expected) in [
-            ("", Selection::Everything),
-            ("linux/amd64 linux/arm", Selection::Everything),
+            ("", None),
+            ("linux/amd64 linux/arm", None),
             ("linux/amd64", part(&[0, 3])),
             ("linux/arm", part(&[1, 2])),
             ("linux/arm/v7", part(&[2])),
-            ("windows/amd64", Selection::Everything),
+            ("windows/amd64", None),
         ] {
             let platforms: Vec<_> =
                 platforms.split_whitespace().map(|it| Platform::parse(it).unwrap()).collect();
             let index = json!({ "manifests": all }).to_string();
             assert_eq!(select(index.as_bytes(), &platforms), expected, "{platforms:?}");
-            assert_eq!(select(br#"{"layers": []}"#, &platforms), Selection::Everything);
+            assert_eq!(select(br#"{"layers": []}"#, &platforms), None);
         }
         let both = ["linux/amd64", "linux/arm64"].map(|it| Platform::parse(it).unwrap());
         for (content, expected) in [

@@ -95,23 +95,17 @@ impl Pushed {
         let Self { record, others, recorded, report, .. } = self;
         let recorded = recorded
             .map_err(|why| format!("the import cannot be recorded in {}: {why}", site.records_address()));
-        match (report, recorded) {
-            (None, Ok(())) => Ok(None),
-            (None, Err(why)) => {
+        let Some(report) = report else {
+            if let Err(why) = recorded {
                 warning(&format!(
                     "{why}. So an earlier file would not be refused, and --prune does not work"
                 ));
-                Ok(None)
             }
-            (Some(report), recorded) => {
-                let runtime = &site.registries.runtime;
-                let pruned =
-                    recorded.and_then(|()| runtime.block_on(prune::prune(site, &record, &others, &report)));
-                pruned
-                    .map(Some)
-                    .map_err(|why| format!("the import is complete, but --prune has stopped: {why}"))
-            }
-        }
+            return Ok(None);
+        };
+        let runtime = &site.registries.runtime;
+        let pruned = recorded.and_then(|()| runtime.block_on(prune::prune(site, &record, &others, &report)));
+        pruned.map(Some).map_err(|why| format!("the import is complete, but --prune has stopped: {why}"))
     }
 }
 
