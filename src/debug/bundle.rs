@@ -55,24 +55,19 @@ pub async fn create(debug: &Debug) -> Result<String, Panicked> {
         "solar-controller {} debug bundle. It contains names, addresses and errors, but no Secrets, values or userdata.\n",
         env!("CARGO_PKG_VERSION")
     );
-    section(&mut bundle, "overview", &text::print(&overview.document(), plain));
-    for (object, story) in &stories {
-        section(&mut bundle, object, &text::print(&story.document(), plain));
-    }
-    section(&mut bundle, "actors", &text::print(&actors.document(), plain));
-    section(&mut bundle, "overview as JSON", &overview.json());
-    section(&mut bundle, "version of the API server", &version);
-    section(&mut bundle, "flags", &debug.flags);
-    section(&mut bundle, "log", &RECENT_LINES.text());
-    section(
-        &mut bundle,
-        "metrics",
-        &debug.metrics.as_ref().map(PrometheusHandle::render).unwrap_or_default(),
-    );
-    Ok(solar_explain::escape::lines(&bundle))
-}
-
-fn section(bundle: &mut String, title: &str, text: &str) {
     // Writing to a String does not fail.
-    let _ = write!(bundle, "\n===== {title} =====\n\n{}\n", text.trim_end());
+    let mut section = |title: &str, text: &str| {
+        let _ = write!(bundle, "\n===== {title} =====\n\n{}\n", text.trim_end());
+    };
+    section("overview", &text::print(&overview.document(), plain));
+    for (object, story) in &stories {
+        section(object, &text::print(&story.document(), plain));
+    }
+    section("actors", &text::print(&actors.document(), plain));
+    section("overview as JSON", &overview.json());
+    section("version of the API server", &version);
+    section("flags", &debug.flags);
+    section("log", &RECENT_LINES.text());
+    section("metrics", &debug.metrics.as_ref().map(PrometheusHandle::render).unwrap_or_default());
+    Ok(solar_explain::escape::lines(&bundle))
 }

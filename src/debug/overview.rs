@@ -360,15 +360,12 @@ impl Overview {
     }
 
     fn readiness(&self) -> String {
-        let count = |ready: &str| {
-            let targets = self.targets.iter().filter(|target| target.ready == ready);
-            targets.map(|target| target.count).sum::<usize>()
-        };
+        let count: usize = self.targets.iter().filter(|it| it.ready == "True").map(|it| it.count).sum();
         let all: usize = self.targets.iter().map(|target| target.count).sum();
         if self.is_locked {
             return "The Targets cannot be counted".to_owned();
         }
-        let ready = format!("{} of {all} Targets are ready", count("True"));
+        let ready = format!("{count} of {all} Targets are ready");
         match self.installed.values().sum::<usize>() {
             0 => ready,
             reporting => {

@@ -1,6 +1,5 @@
 //! The rates of all counters, from two readings of the metrics.
 
-use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -44,7 +43,7 @@ pub fn between(before: &str, after: &str, time: Duration) -> Vec<Rate> {
         })
     });
     let mut rates: Vec<_> = rates.collect();
-    rates.sort_by(|a, b| b.per_second.partial_cmp(&a.per_second).unwrap_or(Ordering::Equal));
+    rates.sort_by(|a, b| b.per_second.total_cmp(&a.per_second));
     rates
 }
 

@@ -70,15 +70,12 @@ impl Link {
     /// A registry host.
     pub fn host(parts: &Parts, host: &str) -> Self {
         let used = parts.hosts.get(host).cloned().unwrap_or_default();
+        let (jobs, tasks) = (counted(used.jobs, "render job"), counted(used.tasks, "background task"));
         let state = match (used.jobs, used.tasks) {
             (0, 0) => "has no request in progress".to_owned(),
-            (jobs, 0) => format!("is used by {}", counted(jobs, "render job")),
-            (0, tasks) => format!("is used by {}", counted(tasks, "background task")),
-            (jobs, tasks) => format!(
-                "is used by {} and {}",
-                counted(jobs, "render job"),
-                counted(tasks, "background task")
-            ),
+            (_, 0) => format!("is used by {jobs}"),
+            (0, _) => format!("is used by {tasks}"),
+            _ => format!("is used by {jobs} and {tasks}"),
         };
         Self::shared(format!("registry host {host}"), state, used.since)
     }
@@ -149,11 +146,8 @@ fn failure(conditions: &[Condition]) -> Option<Condition> {
 }
 
 fn list_workloads(release: &ObjectName) -> Advice {
-    Advice {
-        fix: "Find the clusters on which it fails.".to_owned(),
-        command: format!("solar-controller status {}", escape::word(&format!("release/{release}"))),
-        docs: format!("{}troubleshoot#a-release-fails-on-a-cluster", advice::DOCS),
-    }
+    let command = format!("solar-controller status {}", escape::word(&format!("release/{release}")));
+    Advice::new("Find the clusters on which it fails.", command, "troubleshoot#a-release-fails-on-a-cluster")
 }
 
 /// Where the state of objects and actors comes from.

@@ -143,14 +143,12 @@ fn of_status(status: &kube::core::Status) -> Problem {
         Problem::Conflict
     } else if status.is_forbidden() {
         Problem::Forbidden(status.message.clone())
-    } else if status.is_invalid() {
+    } else if status.is_invalid() && status.message.starts_with(UNNAMED_REFUSAL) {
         // If the test of a JSON patch fails, the API server answers 422 without naming a field: another client has
         // changed the object.
-        if status.message.starts_with(UNNAMED_REFUSAL) {
-            Problem::Conflict
-        } else {
-            Problem::Invalid(status.message.clone())
-        }
+        Problem::Conflict
+    } else if status.is_invalid() {
+        Problem::Invalid(status.message.clone())
     } else if status.code == 413 || status.message.ends_with(TOO_LARGE) {
         Problem::TooLarge(status.message.clone())
     } else if status.code == 429 {
@@ -177,14 +175,10 @@ pub fn root_cause(error: &(dyn std::error::Error + 'static)) -> String {
 /// Returns the error with its sources, without repetitions.
 pub fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text.push_str(": ");
-            text.push_str(&cause_text);
+    for cause in std::iter::successors(error.source(), |&it| it.source()).map(ToString::to_string) {
+        if !text.contains(&cause) {
+            text.extend([": ", cause.as_str()]);
         }
-        source = cause.source();
     }
     text
 }

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Serialize;
 use solar_api::WorkloadCounts;
-use solar_api::conditions::{deliverable, installed, summary};
+use solar_api::conditions::{deliverable, summary};
 use solar_core::delivery::WorkloadState;
 use solar_core::delivery::reasons::Need;
 use solar_core::naming::object::ObjectName;
@@ -49,8 +49,6 @@ impl Line {
                 needs_review: false,
             };
         }
-        let is_counted = condition::find(&status.conditions, installed::TYPE)
-            .is_some_and(|it| it.observed_generation == generation);
         let unready = condition::find(&status.conditions, summary::READY).filter(|it| it.status != "True");
         let summary = status.summary.unwrap_or_default();
         // `Ready` repeats the first problem. A rollout that waits for a held Release only shows progress.
@@ -62,7 +60,7 @@ impl Line {
         Self {
             release: name.to_string(),
             wants,
-            workloads: summary.workloads.filter(|_| is_counted),
+            workloads: crate::published::counted(release).and_then(|it| it.workloads),
             reason: unready.map(|it| it.reason.clone()).or(summary.reason),
             message: unready.map(|it| it.message.clone()),
             needs_review: is_open && unready.is_some_and(|it| Need::of(&it.reason) == Some(Need::Person)),

@@ -50,7 +50,7 @@ impl Cell {
 }
 
 /// Returns the summary of `release`, if it has counted the workloads of its current spec.
-fn counted(release: &CachedRelease) -> Option<ReleaseSummary> {
+pub(crate) fn counted(release: &CachedRelease) -> Option<ReleaseSummary> {
     let status = release.status.get();
     let is_current = condition::find(&status.conditions, installed::TYPE)?.observed_generation
         == Some(release.meta.generation);

@@ -97,18 +97,12 @@ fn remarks(summary: &Summary) -> String {
 
 /// Returns the command that helps most, and what it is good for.
 fn help(summary: &Summary, now: Timestamp) -> Option<(&'static str, String)> {
-    let first = first_problem(summary);
+    let first = summary.namespaces.first().and_then(|it| Some((&it.name, it.groups.first()?)));
+    let first = first.filter(|(_, group)| group.phase != Phase::Idle);
     let is_overdue = first.is_some_and(|(_, group)| group.reason == NOT_RECONCILED && group.is_overdue(now));
     if is_overdue || summary.warning.is_some() {
         return Some(("Check whether the controller is running", CHECK_CONTROLLER.to_owned()));
     }
     let (namespace, group) = first?;
     Some(("Find the cause", format!("{} trace target/{namespace}/{}", program_name(), group.oldest)))
-}
-
-/// Returns the first group that needs attention, with its namespace.
-fn first_problem(summary: &Summary) -> Option<(&str, &Group)> {
-    let namespace = summary.namespaces.first()?;
-    let group = namespace.groups.first().filter(|group| group.phase != Phase::Idle)?;
-    Some((&namespace.name, group))
 }
