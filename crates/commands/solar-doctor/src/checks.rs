@@ -145,16 +145,29 @@ pub fn sentences(
     with_stages: &[ObjectName],
     scope: Scope<'_>,
 ) -> Vec<String> {
-    // The other checks examine the installation, which no manifest of a plan changes.
-    let found = [
-        objects::defaults(cache, without_defaults, scope),
-        objects::stages(cache, &|kind, name| scope(kind, name) && !with_stages.contains(name)),
-        objects::limits(cache, scope),
-        objects::signing(cache, scope),
-        objects::providers(cache, scope),
-    ];
+    let find = |check: &Check| match check {
+        Check::Defaults => objects::defaults(cache, without_defaults, scope),
+        Check::Stages => {
+            objects::stages(cache, &|kind, name| scope(kind, name) && !with_stages.contains(name))
+        }
+        Check::Limits => objects::limits(cache, scope),
+        Check::Signing => objects::signing(cache, scope),
+        Check::Providers => objects::providers(cache, scope),
+        // These examine the installation, which no manifest of a plan changes.
+        Check::Controller
+        | Check::Crds
+        | Check::Memory
+        | Check::Flux
+        | Check::Agents
+        | Check::Reports
+        | Check::Pulls
+        | Check::Targets
+        | Check::Suspensions
+        | Check::Keys
+        | Check::Alerts => None,
+    };
     let sentence = |it: DoctorFinding| format!("{}: {}. See `{}`", it.message, it.named(), it.advice.docs);
-    found.into_iter().flatten().map(sentence).collect()
+    Check::value_variants().iter().filter_map(find).map(sentence).collect()
 }
 
 /// A finding, none, or why that is unknown.
