@@ -332,7 +332,7 @@ fn a_removal_that_begins_records_one_warning() {
             (events.len(), &events[0]["type"], &events[0]["series"]),
             (1, &json!("Warning"), &Value::Null)
         );
-        assert!(events[0].to_string().contains("give way: fleet/web"), "{events:?}");
+        assert!(events[0].to_string().contains("the Target: fleet/web"), "{events:?}");
     });
 }
 
