@@ -48,6 +48,9 @@ use crate::adapters::kubernetes::{Expect, Regarding, json_patch, merge_differenc
 use crate::messages::package_revision::PackageRevisionMessage;
 use crate::messages::render_pool::{Admission, PoolMessage};
 
+const CONFLICT_EVENT: &str = "UpgradeConflict";
+const NUMBER_EVENT: &str = "NumberNotInManifest";
+
 /// Maximum steps of one reconcile: from the first files to the submission of a job, or from the end of a job to the
 /// next request.
 const MAX_STEPS: usize = 12;
@@ -252,7 +255,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
                 let conflicts =
                     content.as_deref().map(|cached| cached.content.conflicts()).unwrap_or_default();
                 if !conflicts.is_empty() {
-                    warn(ctx, &revision, "UpgradeConflict", conflicts.join("; "));
+                    warn(ctx, &revision, CONFLICT_EVENT, conflicts.join("; "));
                 }
                 let made_by = revision.object.spec.source.as_ref().map(source::creation_source);
                 report(ctx, &revision, &PackageProgress::Created, |status| {
@@ -564,7 +567,7 @@ async fn record_revision(
     let event = NewEvent { warning: false, reason: "Published", note };
     ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
     if let Some(note) = pinned::missing_in_manifest(&revision.object, number) {
-        warn(ctx, revision, "NumberNotInManifest", note);
+        warn(ctx, revision, NUMBER_EVENT, note);
     }
     Ok(())
 }

@@ -174,6 +174,6 @@ fn wait_is_green_with_a_switched_off_cluster_and_names_it() {
         let run = git.spec("web", replicas(2)).apply().await;
         pass(SOAK).await;
         assert_eq!(reason(&git.sim, "RolledOut"), "Complete", "{}", message(&git.sim));
-        git.expect(&run, 0, "not confirmed on fleet/r-2: The Target is silent").await;
+        git.expect(&run, 0, "silent on fleet/r-2: The Target is silent").await;
     });
 }

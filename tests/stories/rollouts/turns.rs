@@ -346,7 +346,7 @@ fn wait_follows_an_edit_through_its_stages_and_is_red_for_a_typo() {
         json_patch::merge(&mut web, &rules());
         let mut git = Pipeline::new(ALL, web).await;
         for (userdata, code, said) in [
-            (json!({ "size": 2 }), 0, "3 current"),
+            (json!({ "size": 2 }), 0, "3 confirmed"),
             (json!({ "mistake": "no such host" }), 1, "no such host"),
         ] {
             for target in ALL {

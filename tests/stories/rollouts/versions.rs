@@ -110,8 +110,8 @@ fn an_undo_across_two_versions_withdraws_both_and_the_history_names_them() {
         rollout::execute_with(&history, &sim.client, &sim.running.app.clock, |it| text.push_str(it))
             .await
             .unwrap();
-        let rows =
-            text.lines().map(|line| line.split_whitespace().skip(1).take(2).collect::<Vec<_>>().join(" "));
+        let table = text.lines().take_while(|it| !it.is_empty());
+        let rows = table.map(|line| line.split_whitespace().skip(1).take(2).collect::<Vec<_>>().join(" "));
         let expected =
             ["ROLE VERSION", "previous 1.0.0", "withdrawn 1.1.0", "withdrawn 1.2.0", "stable 1.0.0"];
         assert_eq!(rows.collect::<Vec<_>>(), expected, "{text}");
@@ -453,8 +453,8 @@ fn a_patch_and_a_range_say_so_and_borrow_no_commit() {
         pass(SCAN).await;
         edit(&sim, replicas(3)).await;
         let history = printed(&sim, "history fleet/web").await.unwrap();
-        let causes = ["aaaaaaaaaa Grow", "picked by the version range", "patched outside git"];
-        let last: Vec<_> = history.lines().skip(2).collect();
+        let causes = ["aaaaaaa Grow", "picked by the version range", "patched outside git"];
+        let last: Vec<_> = history.lines().skip(2).take_while(|it| !it.is_empty()).collect();
         assert!(last.len() == 3 && last.iter().zip(causes).all(|(line, it)| line.ends_with(it)), "{history}");
     });
 }
@@ -630,7 +630,7 @@ fn builds_follow_commits_whether_their_hashes_rise_or_fall_and_the_history_names
             .await
             .unwrap();
         let has_all =
-            ["1111111111 Run 1", "5555555555 Run 5", "9999999999 Run 9"].iter().all(|it| text.contains(it));
+            [" 1111111 Run 1", " 5555555 Run 5", " 9999999 Run 9"].iter().all(|it| text.contains(it));
         assert!(has_all && !text.contains("another Release"), "{text}");
     });
 }

@@ -55,11 +55,15 @@ fn nothing_succeeds_or_fails_before_the_controller_has_seen_the_change() {
             git.spec("web", json!({ "overrides": [only_in("x", replicas(7))] }));
             git.spec("web", json!({ "valuesFromTarget": [{ "from": "userdata.site", "to": "site" }] }));
             without_controller(&git, running, "2 current").await;
-            without_controller(git.edit("r-1", &moved_to("x")), running, "1 current").await;
+            without_controller(git.edit("r-1", &moved_to("x")), running, "1 confirmed").await;
             assert_eq!(counts(&git.sim), [1, 7]);
             git.spec("r-1", json!({ "userdata": { "site": null } })).merge(1, "held").await;
-            without_controller(git.spec("r-1", json!({ "userdata": { "site": "b" } })), running, "1 current")
-                .await;
+            without_controller(
+                git.spec("r-1", json!({ "userdata": { "site": "b" } })),
+                running,
+                "1 confirmed",
+            )
+            .await;
             git.spec("web", broken(2)).merge(1, "out of memory").await;
             without_controller(git.spec("web", replicas(1)), running, "2 current").await;
             let workloads = |git: &Pipeline| {
@@ -68,7 +72,7 @@ fn nothing_succeeds_or_fails_before_the_controller_has_seen_the_change() {
             };
             without_controller(git.spec("web", ring("c")), running, "1 current").await;
             assert_eq!(workloads(&git), 0);
-            without_controller(git.edit("r-1", &moved_to("c")), running, "1 current").await;
+            without_controller(git.edit("r-1", &moved_to("c")), running, "1 confirmed").await;
             assert_eq!(workloads(&git), 1);
             without_controller(git.edit("r-1", &moved_to("r")), running, "Targets: succeeded").await;
             assert_eq!(workloads(&git), 0);
@@ -103,7 +107,7 @@ fn a_revert_is_judged_on_the_canary_even_if_the_stable_revision_had_left_that_un
         let mut git = Pipeline::new(TWO, stages(json!({}), json!({}))).await;
         git.spec("web", json!({ "overrides": [only_in("r", replicas(7))] })).merge(0, "2 current").await;
         git.spec("web", broken(2)).merge(1, "out of memory").await;
-        let run = git.spec("web", replicas(1)).merge(0, "installed").await;
+        let run = git.spec("web", replicas(1)).merge(0, "2 current").await;
         label(&git.sim, "c-1", SIMULATE_LABEL, "crashing").await;
         pass(Duration::from_mins(2)).await;
         git.expect(&run, 1, "fleet/c-1").await;
@@ -222,7 +226,7 @@ fn silence_only_passes_if_it_is_older_than_the_change() {
         let suspend = |it: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: it } } });
         git.edit("c-1", &suspend("true".into())).merge(0, "The Target is suspended").await;
         git.spec("web", replicas(4)).merge(3, "fleet/c-1: The Target is suspended").await;
-        git.edit("c-1", &suspend(Value::Null)).merge(0, "1 current").await;
+        git.edit("c-1", &suspend(Value::Null)).merge(0, "1 confirmed").await;
     });
 }
 
@@ -231,7 +235,7 @@ fn a_cluster_that_used_to_report_only_passes_while_another_one_confirms() {
     on_paused_time(|| async {
         let mut git = Pipeline::new(TWO, json!({})).await;
         for (target, count, code, said) in
-            [("r-1", 2, 0, "silent on fleet/r-1: The Target is silent"), ("c-1", 3, 3, "2 waiting")]
+            [("r-1", 2, 0, "silent on fleet/r-1: The Target is silent"), ("c-1", 3, 3, "waiting (2 silent)")]
         {
             label(&git.sim, target, SIMULATE_LABEL, "silent").await;
             git.sim.delete(&format!("{HERE}/targetreports/{target}")).await;

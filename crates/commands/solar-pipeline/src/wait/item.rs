@@ -145,7 +145,8 @@ impl Item {
             let rest = if rest > 0 { format!(" and {} more", grouped(rest)) } else { String::new() };
             let word = match DeliveryResult::of_group(group) {
                 DeliveryResult::Offline => WorkloadState::Silent.in_words(),
-                DeliveryResult::Blocked => "blocked",
+                // The states of its Release may count it as behind.
+                DeliveryResult::Blocked if self.states.is_some() => "blocked",
                 _ => tally.words(),
             };
             lines.push(format!("  {word} on {}{rest}: {message}", named.join(", ")));
