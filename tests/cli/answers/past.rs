@@ -112,6 +112,11 @@ fn the_log_answers_what_ran_on_a_cluster_and_who_approved_it() {
             .any(|it| it.starts_with("past/web ") && it.contains(" deleted ") && it.contains("3 behind"))
     };
     until("the deleted Release is listed", || scene.run("status -n past").1, is_kept);
+    until(
+        "the page agrees",
+        || scene.page("/?namespace=past"),
+        |it| it.contains("3 of 3 matching Targets are behind"),
+    );
     assert!(run("status past/web").contains("past/prod-1"));
     run("confirm-removal past/web");
     logged(&scene, &json!({ "audit": "Removal", "cluster": "past/prod-1", "by": user }));

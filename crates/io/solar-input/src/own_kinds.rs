@@ -1,11 +1,12 @@
 //! Refuses what kubectl would change in silence within one of the controller's objects.
 //!
 //! Of a repeated key the last would win, and a lost `overrides` or `rollout` would show nowhere. A Release makes text of the
-//! numbers in `userdata`, so `0123` or `1.10` would name something else.
+//! values in `userdata`, so `0123`, `1.10` or `NO` would name something else.
 
 use std::collections::BTreeSet;
 
 use kyaml::{Kind, Node};
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 /// How the `apiVersion` of these objects begins.
@@ -31,14 +32,17 @@ fn repeated_key(node: &Node) -> Option<&Node> {
 }
 
 fn is_misprinted(node: &Node) -> bool {
-    let number = ["!!int", "!!float"].contains(&&*node.tag).then(|| crate::yaml::scalar(node)).flatten();
-    number.is_some_and(|mut number| {
-        crate::convert_numbers(&mut number);
-        number.as_number().is_some_and(|it| it.to_string() != node.value)
-    })
+    match (node.kind == Kind::Scalar).then(|| crate::yaml::scalar(node)).flatten() {
+        Some(Value::Bool(it)) => !node.value.eq_ignore_ascii_case(&it.to_string()),
+        Some(mut number @ Value::Number(_)) => {
+            crate::convert_numbers(&mut number);
+            number.as_number().is_some_and(|it| it.to_string() != node.value)
+        }
+        _ => false,
+    }
 }
 
-/// Returns the last number in `node` that would not print as it is written, or an alias for one. Adds the `anchors` that have one.
+/// Returns the last value in `node` that would not print as it is written, or an alias for one. Adds the `anchors` that have one.
 fn misprinted<'a>(node: &'a Node, anchors: &mut BTreeSet<&'a str>) -> Option<&'a Node> {
     let is_own = is_misprinted(node) || node.kind == Kind::Alias && anchors.contains(&*node.value);
     let found =
@@ -62,7 +66,7 @@ fn mistake(root: &Node) -> Option<(u32, String)> {
     let number = values.find_map(|it| misprinted(it, &mut anchors))?;
     Some((
         number.line,
-        "a number in spec.userdata would not print as it is written: put it in quotes".to_owned(),
+        "a value in spec.userdata would not print as it is written: put it in quotes".to_owned(),
     ))
 }
 
@@ -120,18 +124,42 @@ mod tests {
 
     #[test]
     fn a_number_in_userdata_must_print_as_it_is_written() {
-        for number in
-            ["0123", "089", "1.10", "1.0", "1e3", "0x1F", "1_000", "+49", ".5", "-0", "12345678901234567890"]
-        {
+        for number in [
+            "NO",
+            "on",
+            "0123",
+            "089",
+            "1.10",
+            "1.0",
+            "1e3",
+            "0x1F",
+            "1_000",
+            "+49",
+            ".5",
+            "-0",
+            "12345678901234567890",
+        ] {
             let error =
                 crate::written_objects(&format!("{{{OWN},\n spec: {{userdata: {{store: {number}}}}}}}"));
             let expected =
-                "line 2: a number in spec.userdata would not print as it is written: put it in quotes";
+                "line 2: a value in spec.userdata would not print as it is written: put it in quotes";
             assert_eq!(error.unwrap_err(), expected, "{number}");
         }
-        for value in
-            ["0", "123", "-4", "1.5", "0.25", "'0123'", "!!str 1.10", "1.10.0", "a 0123", "2001-01-01"]
-        {
+        for value in [
+            "true",
+            "False",
+            "'no'",
+            "0",
+            "123",
+            "-4",
+            "1.5",
+            "0.25",
+            "'0123'",
+            "!!str 1.10",
+            "1.10.0",
+            "a 0123",
+            "2001-01-01",
+        ] {
             let text = format!("{{{OWN}, spec: {{userdata: {{store: {value}}}}}}}");
             assert_eq!(crate::written_objects(&text).unwrap(), crate::objects(&text).unwrap(), "{value}");
         }

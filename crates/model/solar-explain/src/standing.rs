@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Deref;
 
 use solar_api::RolloutPhase;
+use solar_api::conditions::installed::INSTALLING;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
 use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
@@ -36,7 +37,12 @@ impl Standing {
 
     /// Returns the standing of a Target with this `state` and these `cells`.
     pub fn of(snapshot: &Snapshot, state: &State, cells: &Row) -> Self {
+        let cells = || cells.0.iter().map(|(_, cell)| cell);
+        let has_unseen = cells().any(Cell::is_unseen);
+        // A Target that holds a workload stays `Installing`, although nothing is under way.
+        let has_cause = !has_unseen && cells().any(|it| it.state != Some(WorkloadState::Current));
         let own = match state.phase {
+            Phase::Updating if state.reason == INSTALLING && has_cause => Some(WorkloadState::Behind),
             Phase::Failed => Some(WorkloadState::Failed),
             Phase::Silent => Some(WorkloadState::Silent),
             Phase::Updating => Some(WorkloadState::Updating),
@@ -44,8 +50,6 @@ impl Standing {
             Phase::Ready => Some(WorkloadState::Current),
             Phase::Idle => None,
         };
-        let cells = || cells.0.iter().map(|(_, cell)| cell);
-        let has_unseen = cells().any(Cell::is_unseen);
         match cells().filter_map(|cell| cell.state).chain(own).min() {
             Some(WorkloadState::Current) if has_unseen || !sees_all(snapshot) => Self::Ready,
             Some(worst) => Self::Worst(worst),
