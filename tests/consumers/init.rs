@@ -237,6 +237,8 @@ fn a_repeated_run_finishes_the_work_and_replaces_nothing() {
     for secret in [PASSWORD, &STANDARD.encode(format!("solar:{PASSWORD}")), &key, &token] {
         assert!(!public.contains(secret), "a secret is in the checkout or in the output");
     }
+    // A kill in the middle of a write leaves its temporary file.
+    user.run("find . -name .git -prune -o -name '.tmp*' -type f -exec rm {} +");
     user.says(
         "git add . && git commit --message 'Set up' && cat .github/workflows/fleet.yaml",
         &["3 files changed", "repository.default_branch"],

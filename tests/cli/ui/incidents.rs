@@ -139,9 +139,12 @@ fn the_activity_of_a_namespace_has_no_approval_after_the_undo(shop: &mut Shop) {
     shop.browser.follow("form button");
     let text = shop.text("main");
     assert!(!text.contains("not understood") && !text.contains("fleet/"), "{text}");
-    let places =
-        ["RolloutResumed", "RolloutUndone", "RolloutPaused", "StageApproved"].map(|it| text.find(it));
-    assert!(places[0].is_some() && places.is_sorted(), "{text}");
+    // The controller may see the pause and the undo at once, so their order is open.
+    let (later, _) = text.split_once("StageApproved").unwrap();
+    assert!(
+        ["RolloutResumed", "RolloutUndone", "RolloutPaused"].iter().all(|it| later.contains(it)),
+        "{text}"
+    );
 }
 
 fn a_withdrawn_revision_has_a_timeline_and_no_undo(shop: &mut Shop) {
