@@ -57,11 +57,7 @@ fn the_log_answers_what_ran_on_a_cluster_and_who_approved_it() {
     place.until("summary.reason", "AwaitingApproval");
     let revision = logged(&scene, &json!({ "audit": "Revision", "commit": COMMIT }))["revision"].clone();
     assert!(place.kubectl("get releases").contains(&format!(" {} ", &COMMIT[..7])));
-    until(
-        "trace names the commit",
-        || run("trace past/web"),
-        |it| it.contains("current, runs 1.0.0 (8edd166)"),
-    );
+    until("trace names the commit", || run("trace past/web"), |it| it.contains("current, runs 1 (8edd166)"));
 
     run("rollout pause past/web");
     let user = logged(&scene, &json!({ "audit": "Pause" }))["by"].as_str().unwrap().to_owned();
