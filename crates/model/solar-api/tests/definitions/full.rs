@@ -403,10 +403,13 @@ fn catalog() -> Vec<Full> {
                 "renderTaskRef": "rt",
                 "targets": { "installed": 4, "installing": 3, "failed": 2, "unknown": 1 },
                 "summary": {
-                    "state": "Failed", "progress": "4/10", "reason": "Held",
+                    "state": "Failed", "progress": "4/10", "reason": "Held", "commit": "8edd166",
+                    "notCurrent": [{ "target": "fleet/edge-1", "state": "Behind", "runs": "1.0.0 (6a457e0)" }],
                     "workloads": { "current": 4, "updating": 1, "behind": 2, "failed": 2, "silent": 1, "notConfirmed": 0 },
                 },
                 "rollout": rollout_status(),
+                "approvals": [{ "revision": "r2", "stage": "rest", "time": "2026-01-02T03:04:05Z", "by": "ops" }],
+                "passes": [{ "revision": "r2", "stage": "canary", "time": "2026-01-02T03:04:05Z" }],
                 "openChecks": [check_reference()],
                 "checks": [{
                     "check": check_reference(), "attempt": 2, "result": "Passed", "author": "tester", "time": "2026-01-02T03:04:05Z",
@@ -420,8 +423,8 @@ fn catalog() -> Vec<Full> {
                 "changes": { "content": last_change(), "version": last_change(), "acceptance": last_change() },
             }),
             cells: json!([
-                "Failed", "4/10", "Held", null, "web-1", "True", 1, 2, 2, 1, "Paused", "canary", "4/10",
-                "False"
+                "Failed", "4/10", "Held", "8edd166", null, "web-1", "True", 1, 2, 2, 1, "Paused", "canary",
+                "4/10", "False"
             ]),
         },
         Full {
@@ -538,6 +541,7 @@ fn rendering() -> Vec<Full> {
                 "certificates": { "first.crt": "PEM" },
                 "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db", "running": "a", "wanted": "b" }],
                 "observedInputs": { "default": "a" }, "leaving": ["default/db"],
+                "replaced": [{ "revision": "default/web-r1", "digest": "sha256:1", "version": 2 }],
                 "edited": ["default/web"], "withWorkloads": ["web"], "withObjects": ["crds"], "writer": "b", "agentKey": "key", "hadReported": true,
                 "observedGeneration": 1,
                 "conditions": [

@@ -30,6 +30,7 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
                 "State",
                 "Current",
                 "Reason",
+                "Commit",
                 "Chart",
                 "ComponentVersion",
                 "(Resolved)",
