@@ -445,7 +445,7 @@ fn catalog() -> Vec<Full> {
                 },
             }),
             cells: json!([
-                null, null, null, "1.0.0", null, null, null, null, null, null, null, null, null, null
+                null, null, null, null, "1.0.0", null, null, null, null, null, null, null, null, null, null
             ]),
         },
         release_revision(),
