@@ -798,13 +798,18 @@ impl Story {
         }
     }
 
-    /// An acceptance only counts after the first status, and a command in each second would make that conflict for ever.
+    /// Returns whether the status of `release` has counted its last acceptance. A command in each second would make that write
+    /// conflict for ever.
     fn has_status(&self, release: &str) -> bool {
         let (namespace, name) = release.split_once('/').unwrap();
-        self.world
-            .server
-            .get_object("Release", namespace, name)
-            .is_some_and(|it| it["status"]["changes"].is_object())
+        self.world.server.get_object("Release", namespace, name).is_some_and(|it| {
+            let (last, changes) = (
+                &it["metadata"]["annotations"][solar_api::names::ACCEPT_RESTORE_ANNOTATION],
+                &it["status"]["changes"],
+            );
+            let is_counted = |last| changes["acceptance"]["hash"] == solar_core::naming::hash::hash8(last);
+            changes.is_object() && last.as_str().is_none_or(is_counted)
+        })
     }
 
     /// Checks that everything converges after the faults have stopped.
