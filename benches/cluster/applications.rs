@@ -2,7 +2,7 @@
 //! `targetSelector`. Then one Release changes.
 //!
 //! With the argument `reports`, simulated clusters install the charts and report, so that the Releases count their Targets. The rendered
-//! charts then go to the embedded registry, from which these clusters read.
+//! charts then go to the embedded registry, from which these clusters read. With `keep`, the fleet runs on, for `benches/commands.sh`.
 
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -21,7 +21,7 @@ use test_support::test_cluster::{self, ServerKind, TestCluster};
 use crate::simple_client::{SimpleClient, Write};
 use crate::{API, POLL, PUSHES, Processes};
 use crate::{
-    counted, has_argument, object, peak_memory, releases, say, since, spent, total, until_idle, writes,
+    counted, has_argument, install_crds, object, peak_memory, releases, say, since, spent, total, until_idle, writes,
 };
 
 /// The verb and the kind of a status write. These Releases have no stages, so the controller patches nothing else of them.
@@ -36,8 +36,9 @@ struct Fleet<'a> {
 }
 
 /// Measures one fleet.
-pub fn run(targets: usize, command: Command) -> Option<()> {
-    let cluster = &TestCluster::new(ServerKind::Real, "bench")?;
+pub fn run(targets: usize, build: impl Fn() -> Command) -> Option<()> {
+    let cluster = &TestCluster::without_crds(ServerKind::Real, "bench")?;
+    install_crds(cluster, build());
     let registry = Registry::builder(Generation::Three).start()?;
     let names: Vec<_> = releases().into_iter().map(|(name, _)| name).collect();
     println!("{targets} Targets, and {} Releases that select them", names.len());
@@ -81,7 +82,7 @@ pub fn run(targets: usize, command: Command) -> Option<()> {
     let applications: Vec<_> = names.iter().map(|name| application(name, "all")).collect();
 
     let flags = ["--leader-elect=false", "--discovery", "--stale-grace=1h", "--keep-bootstraps=3"];
-    let program = cluster.run_command(command, &cluster.kubeconfig("run"), &flags);
+    let program = cluster.run_command(build(), &cluster.kubeconfig("run"), &flags);
     let fleet = Fleet { cluster, program, processes: Processes::of(cluster, Some(&registry)), targets };
     fleet.until_solo_has(1);
     until_idle(cluster, &fleet.program);
@@ -105,6 +106,12 @@ pub fn run(targets: usize, command: Command) -> Option<()> {
             cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": value } } }));
             fleet.until(|| total(&fleet.program, PUSHES) > pushes);
         });
+    }
+    if has_argument("keep") {
+        let (kubeconfig, namespace) = (cluster.path("kubeconfig"), cluster.namespace("fleet"));
+        println!("Until you press Enter, the fleet runs: {} {namespace}", kubeconfig.display());
+        let line = cluster.runtime.spawn_blocking(|| std::io::stdin().read_line(&mut String::new()));
+        cluster.runtime.block_on(line).ok()?.ok()?;
     }
     Some(())
 }

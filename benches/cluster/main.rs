@@ -76,6 +76,14 @@ fn main() {
     );
 }
 
+/// Installs the CRDs that `program` prints, because a baseline has its own.
+fn install_crds(cluster: &TestCluster, mut program: Command) {
+    let printed = String::from_utf8(program.arg("crds").output().expect("the program").stdout).expect("text");
+    for crd in serde_saphyr::from_multiple::<Value>(&printed).expect("the CRDs") {
+        cluster.install_crd(&crd);
+    }
+}
+
 fn has_argument(wanted: &str) -> bool {
     std::env::args().any(|argument| argument == wanted)
 }
@@ -365,7 +373,7 @@ fn move_far_away(cluster: &mut TestCluster) {
 /// Measures one fleet, and returns its row of the table.
 fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<String> {
     if has_argument("applications") {
-        applications::run(targets, build()).expect("the servers of `make tools`");
+        applications::run(targets, build).expect("the servers of `make tools`");
         return None;
     }
     if has_argument("recover") {
@@ -387,7 +395,7 @@ fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<
     if has_argument("far") {
         move_far_away(&mut cluster);
     }
-    cluster.install_crds();
+    install_crds(&cluster, build());
     let processes = Processes::of(&cluster, registry.as_ref());
     let mut simple = SimpleClient::new(&cluster);
     install(&cluster, &simple, targets);

@@ -243,13 +243,17 @@ impl TestCluster {
     /// As [`Self::install_crds`], for some kinds only.
     pub fn install_crds_of(&self, wanted: impl Fn(&str) -> bool) {
         for crd in solar_api::crds().into_iter().filter(|crd| wanted(&crd.spec.names.kind)) {
-            let plural = crd.spec.names.plural.clone();
-            let crd = serde_json::to_value(crd).unwrap();
-            self.ensure("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd);
-            let path = format!("/apis/solar.opendefense.cloud/v1alpha1/{plural}");
-            // The server answers 404 at first, then rejects requests for a moment.
-            self.until("the kind is served", None, || self.get(&path).is_some());
+            self.install_crd(&json!(crd));
         }
+    }
+
+    /// As [`Self::install_crds`], for one definition.
+    pub fn install_crd(&self, crd: &Value) {
+        self.ensure("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
+        let plural = crd["spec"]["names"]["plural"].as_str().unwrap();
+        let path = format!("/apis/solar.opendefense.cloud/v1alpha1/{plural}");
+        // The server answers 404 at first, then rejects requests for a moment.
+        self.until("the kind is served", None, || self.get(&path).is_some());
     }
 
     /// The test's own name for the namespace `fleet` or `platform` of the examples.

@@ -192,7 +192,7 @@ impl Request {
             ));
         }
         let unique_name = json!({ "uniqueName": self.unique_name() });
-        if self.unique_name().len() > 63 || solar_api::malformed_text("Release", &unique_name).is_some() {
+        if solar_api::malformed_text("Release", &unique_name).is_some() {
             return Err("its name cannot be its unique name: set spec.uniqueName to at most 63 lower-case letters, digits \
                         and inner hyphens"
                 .to_owned());

@@ -276,6 +276,8 @@ pub mod report_problem {
     pub const SEVERAL_CLUSTERS: &str = "SeveralClusters";
     /// A newer report has arrived before.
     pub const OUTDATED: &str = "Outdated";
+    /// An entry of the report is invalid. The others count.
+    pub const INVALID_ENTRY: &str = "InvalidEntry";
     /// The report has too many messages. It counts nevertheless.
     pub const OVERSIZED: &str = "Oversized";
     /// The report is from the future. It counts from its arrival.

@@ -4,10 +4,10 @@
 //! [`explain`] turns the patterns into CEL rules with messages.
 
 use std::collections::BTreeMap;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    JSONSchemaProps, JSONSchemaPropsOrArray, ValidationRule,
+    JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool, ValidationRule,
 };
 use regex::Regex;
 use serde_json::Value;
@@ -25,9 +25,10 @@ pub(crate) const DATA_KEY: &str = r"^[-._a-zA-Z0-9]+$";
 pub(crate) const VALUE_PATH: &str = r"^([-a-zA-Z0-9_.\\/]|\[[0-9]{1,5}\])+$";
 pub(crate) const PROVIDER: &str = r"^(generic|aws|azure|gcp)?$";
 pub(crate) const REVISION: &str = r"^r[0-9a-f]{9}$";
+pub(crate) const DIGEST: &str = r"^sha256:[0-9a-f]{64}$";
 
 /// Each pattern, with the words that follow "must be".
-const FORMS: [(&str, &str); 13] = [
+const FORMS: [(&str, &str); 14] = [
     (LABEL, "lower-case letters, digits and inner hyphens, such as web-1"),
     (NAME, "lower-case letters, digits, and inner hyphens and dots, such as web-1.eu"),
     (DURATION, "a duration above zero in whole s, m, h or d, such as 5m, 1h30m or 2d"),
@@ -44,6 +45,7 @@ const FORMS: [(&str, &str); 13] = [
     (VALUE_PATH, "a path as for helm --set, such as auth.password or hosts[0].name"),
     (PROVIDER, "generic, or a cloud provider such as aws, azure or gcp"),
     (REVISION, "a revision as rollout history lists it, such as r3f9a01c2e"),
+    (DIGEST, "sha256: and 64 lower-case hex digits"),
 ];
 
 /// Programs write these kinds, and often. They keep their patterns, which cost less than rules.
@@ -132,30 +134,47 @@ fn is_number(value: &str) -> String {
     format!("[string({value})] != [{value}]")
 }
 
-/// Returns a sentence about the first text in `spec` that the CRD of `kind` refuses because of its form. It does not quote
-/// the text, which may contain a password.
+/// Returns a sentence about the first text or list in `spec` that the CRD of `kind` refuses because of its form or its length. It
+/// does not quote the text, which may contain a password.
 pub fn malformed_text(kind: &str, spec: &Value) -> Option<String> {
-    let crd = crate::DERIVED.iter().find(|crd| crd.spec.names.kind == kind)?;
-    let schema = crd.spec.versions.first()?.schema.as_ref()?.open_api_v3_schema.as_ref()?;
-    first_malformed("spec", spec, schema.properties.as_ref()?.get("spec")?)
+    Some(format!("spec{}", fault(spec, spec_schema(kind)?)?))
 }
 
-fn first_malformed(path: &str, value: &Value, schema: &JSONSchemaProps) -> Option<String> {
-    static COMPILED: LazyLock<BTreeMap<&str, Regex>> = LazyLock::new(|| {
-        FORMS.iter().filter_map(|&(pattern, _)| Some((pattern, Regex::new(pattern).ok()?))).collect()
-    });
+/// Returns the schema of the spec of `kind`, as its types state it.
+pub(crate) fn spec_schema(kind: &str) -> Option<&'static JSONSchemaProps> {
+    let crd = crate::DERIVED.iter().find(|crd| crd.spec.names.kind == kind)?;
+    field(crd.spec.versions.first()?.schema.as_ref()?.open_api_v3_schema.as_ref()?, "spec")
+}
+
+/// Returns the schema of the field `name` of an object or a map.
+pub(crate) fn field<'a>(schema: &'a JSONSchemaProps, name: &str) -> Option<&'a JSONSchemaProps> {
+    match &schema.additional_properties {
+        Some(JSONSchemaPropsOrBool::Schema(each)) => Some(each),
+        _ => schema.properties.as_ref()?.get(name),
+    }
+}
+
+/// Returns the path of the first part of `value` with a wrong form or length, followed by what it must be.
+pub(crate) fn fault(value: &Value, schema: &JSONSchemaProps) -> Option<String> {
+    static COMPILED: LazyLock<BTreeMap<&str, OnceLock<Option<Regex>>>> =
+        LazyLock::new(|| FORMS.iter().map(|(pattern, _)| (*pattern, OnceLock::new())).collect());
+    let excess = |count: usize, most: Option<i64>, unit: &str| {
+        let most = usize::try_from(most?).ok()?;
+        (count > most).then(|| format!(" must have at most {most} {unit}"))
+    };
     match value {
-        Value::String(text) => {
+        Value::String(text) => excess(text.chars().count(), schema.max_length, "characters").or_else(|| {
             let pattern = schema.pattern.as_deref()?;
-            if COMPILED.get(pattern)?.is_match(text) { None } else { sentence(path, pattern) }
-        }
-        Value::Object(fields) => fields.iter().find_map(|(name, field)| {
-            first_malformed(&format!("{path}.{name}"), field, schema.properties.as_ref()?.get(name)?)
+            let form = COMPILED.get(pattern)?.get_or_init(|| Regex::new(pattern).ok()).as_ref()?;
+            if form.is_match(text) { None } else { sentence("", pattern) }
         }),
-        Value::Array(entries) => entries
+        Value::Object(fields) => fields
             .iter()
-            .enumerate()
-            .find_map(|(at, entry)| first_malformed(&format!("{path}[{at}]"), entry, item(schema)?)),
+            .find_map(|(name, inner)| Some(format!(".{name}{}", fault(inner, field(schema, name)?)?))),
+        Value::Array(entries) => excess(entries.len(), schema.max_items, "entries").or_else(|| {
+            let mut entries = entries.iter().enumerate();
+            entries.find_map(|(at, entry)| Some(format!("[{at}]{}", fault(entry, item(schema)?)?)))
+        }),
         _ => None,
     }
 }

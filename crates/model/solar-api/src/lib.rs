@@ -16,6 +16,7 @@ mod delivery_status;
 mod discovery;
 mod forms;
 mod json_schema;
+mod opaque;
 mod package_revision;
 mod package_revision_resources;
 mod profile;
@@ -151,6 +152,7 @@ fn complete(crd: &mut CustomResourceDefinition) {
     let schemas = crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut());
     for schema in schemas.filter_map(|schema| schema.open_api_v3_schema.as_mut()) {
         mark_unobserved(schema);
+        opaque::hide_entries(&crd.spec.names.kind, schema);
         schema::bound_integers(schema);
         forms::explain(&crd.spec.names.kind, schema);
         if crd.spec.names.kind == "Release" {

@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::chart_record::ChartRecord;
 use crate::component_version::{Entrypoint, HelmResource, ResourceAccess};
-use crate::schema;
 use crate::shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 use crate::values::TargetValues;
 use crate::workload::WorkloadSettings;
+use crate::{opaque, schema};
 
 /// Renders and pushes one chart.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -247,6 +247,7 @@ pub struct BootstrapConfig {
     /// The content of Chart.yaml.
     pub chart: ChartConfig,
     /// The rendered releases.
+    #[serde(deserialize_with = "opaque::unedited")]
     pub input: BootstrapInput,
 }
 
@@ -254,9 +255,13 @@ pub struct BootstrapConfig {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BootstrapInput {
-    /// Rendered release charts by unique name.
+    /// Rendered release charts by unique name. The controller checks them, and the API server does not.
     #[schemars(schema_with = "schema::bounded_map::<BootstrapRelease>")]
     pub releases: BTreeMap<String, BootstrapRelease>,
+    /// The hash of `releases`. If it is present, a task whose entries were edited has no effect.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub releases_hash: Option<String>,
     /// The Target's userdata.
     #[serde(default)]
     #[schemars(schema_with = "schema::any_object")]

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::chart_record::ChartRecord;
-use crate::schema;
+use crate::{forms, opaque, schema};
 
 /// What runs on the cluster of the Target with the same name.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -90,8 +90,8 @@ pub struct TargetReportSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = TargetReportSpec::MAX_RELEASES), inner(length(max = ReportedChart::MAX_NAME)))]
     pub skipped_hooks: Vec<String>,
-    /// The release charts with their workloads.
-    #[serde(default)]
+    /// The release charts with their workloads, each like `bootstrap`. The controller checks them, and the API server does not.
+    #[serde(default, deserialize_with = "opaque::reported_charts")]
     #[schemars(length(max = TargetReportSpec::MAX_RELEASES))]
     pub releases: Vec<ReportedChart>,
 }
@@ -122,11 +122,11 @@ pub struct ReportedChart {
     pub since: Option<Time>,
     /// Digest of the installed chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
+    #[schemars(regex(pattern = forms::DIGEST))]
     pub digest: Option<String>,
     /// Digest of the chart that Flux tries to install, if it is another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
+    #[schemars(regex(pattern = forms::DIGEST))]
     pub attempted_digest: Option<String>,
     /// Version of the workload's installed chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -160,6 +160,9 @@ pub struct ReportedChart {
     /// installed, this only shows trouble.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<Health>,
+    /// What is wrong with the stored entry. Then only its name was read, and its state is `Failed`.
+    #[serde(skip)]
+    pub fault: Option<String>,
 }
 
 /// The health of the workloads of a release.

@@ -294,8 +294,8 @@ impl<'a> Facts<'a> {
         let report = self.cache.reports.get(&target.name);
         // A report that does not count says why.
         let problem = report.and_then(|it| condition::find(&it.status.conditions, report_problem::TYPE));
-        let problem = problem
-            .filter(|it| ![report_problem::CLOCK_AHEAD, report_problem::OVERSIZED].contains(&&*it.reason));
+        let counts = [report_problem::CLOCK_AHEAD, report_problem::INVALID_ENTRY, report_problem::OVERSIZED];
+        let problem = problem.filter(|it| !counts.contains(&&*it.reason));
         if let Some(problem) = problem.filter(|_| own.cause == Cause::ClusterSilent) {
             own.condition = Some(problem.clone());
         }

@@ -54,6 +54,7 @@ pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, Rende
         .iter()
         .map(|(name, release)| Entry::new(name, release, &config.input.userdata))
         .collect::<Result<Vec<_>, _>>()?;
+    config.input.invalid_release().map_or(Ok(()), |sentence| Err(RenderError(sentence)))?;
     for (name, release) in releases {
         let is_nameless = |it: &&String| releases.get(*it).is_some_and(|it| it.identity.is_none());
         if let Some(dependency) = release.depends_on.iter().find(is_nameless) {

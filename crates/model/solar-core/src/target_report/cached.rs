@@ -117,6 +117,8 @@ pub struct Chart {
     pub lacks_variant: bool,
     /// Whether it fails because its namespace is missing, and its account may not create it.
     pub lacks_namespace: bool,
+    /// Whether its entry is invalid, so that only its name is known.
+    pub is_invalid: bool,
     /// Whether it cannot be fetched because the cluster's login is missing or refused.
     pub lacks_login: bool,
     /// The health of its workloads.
@@ -139,7 +141,7 @@ impl Chart {
         let trouble = chart.health.as_ref().filter(|it| it.state != api::HealthState::Healthy);
         match trouble.filter(|_| !chart.state.is_problem()) {
             Some(trouble) => trouble.message.as_deref(),
-            None => chart.message.as_deref(),
+            None => chart.fault.as_deref().or(chart.message.as_deref()),
         }
     }
 
@@ -175,6 +177,7 @@ impl Chart {
             scaled_to_zero: chart.scaled_to_zero.unwrap_or_default(),
             lacks_variant: fails_with(api::ReportedChart::NO_SUCH_VARIANT),
             lacks_namespace: fails_with(api::ReportedChart::NO_SUCH_NAMESPACE),
+            is_invalid: chart.fault.is_some(),
             lacks_login: chart.state == ChartState::FetchFailed
                 && chart.message.as_deref().is_some_and(is_about_login),
             health,
@@ -206,7 +209,7 @@ impl Chart {
 
     /// Returns whether Flux cannot install it, or its Pods have a lasting fault.
     pub(crate) fn has_failed(&self, now: Timestamp) -> bool {
-        matches!(self.state, ChartState::Failed | ChartState::FetchFailed)
+        matches!(self.state, ChartState::Failed | ChartState::FetchFailed) && !self.is_invalid
             || self.trouble().is_some_and(|it| it.kind == TroubleKind::Failing && it.has_lasted(now))
     }
 
@@ -221,6 +224,7 @@ impl Chart {
             ChartState::Suspended => "is suspended",
             ChartState::Edited => "was edited",
             ChartState::FetchFailed => "cannot be fetched",
+            ChartState::Failed if self.is_invalid => "is not reported correctly by the agent",
             ChartState::Failed => "fails",
             ChartState::Installed | ChartState::Installing => match self.trouble().map(|it| it.kind) {
                 Some(TroubleKind::Starting) => "is not ready",
@@ -372,6 +376,11 @@ impl Observation {
         (target_uid, follows, version, bootstrap, releases)
             == (&other.target_uid, &other.follows, &other.version, &other.bootstrap, &other.releases)
             && (template_version, pulls_from) == (&other.template_version, &other.pulls_from)
+    }
+
+    /// Returns the first entry that is invalid.
+    pub fn invalid(&self) -> Option<&Chart> {
+        self.releases.iter().find(|chart| chart.is_invalid)
     }
 
     /// Returns the digests of all charts that the cluster runs or tries to install.

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api::TargetReportStatus;
 use solar_api::conditions::{installed, report_problem, token_expiring};
 
-use super::cached::{CachedReport, Observation};
+use super::cached::{CachedReport, Chart, Observation};
 use super::token::Validity;
 use crate::charts::layout;
 use crate::reporting::condition::{self, Wanted};
@@ -204,6 +204,11 @@ fn problem(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp)
             report_problem::OUTDATED,
             "The report is older than the previous one, so it does not count: send a new one",
         ),
+        Some(_) if let Some(Chart { name, message, .. }) = report.observation.as_ref().and_then(Observation::invalid) => {
+            let why = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+            let message = format!("The entry \"{name}\" is invalid{why}. Only the others count: correct the reporter");
+            return Some(Wanted::yes(report_problem::TYPE, report_problem::INVALID_ENTRY, message));
+        }
         Some(_) if report.observation.as_ref().is_some_and(is_ahead) => (
             report_problem::CLOCK_AHEAD,
             "spec.observedAt is in the future, so the report counts from its arrival: correct the reporter's clock",

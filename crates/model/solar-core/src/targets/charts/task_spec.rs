@@ -64,18 +64,17 @@ pub fn bootstrap_task(
     if crate::naming::hash::PayloadHash::of_object(Some(&userdata)) != target.userdata {
         return Err(OutdatedInput(target.meta.name.clone()));
     }
-    let config = api::BootstrapConfig {
-        chart: order.chart.clone(),
-        input: api::BootstrapInput {
-            releases: order.releases.clone(),
-            userdata,
-            removed: order.removed.clone(),
-            held: order.held.clone(),
-            record: (*order.record).clone(),
-        },
+    let mut input = api::BootstrapInput {
+        releases: order.releases.clone(),
+        releases_hash: None,
+        userdata,
+        removed: order.removed.clone(),
+        held: order.held.clone(),
+        record: (*order.record).clone(),
     };
+    input.releases_hash = Some(input.hash_of_releases());
     Ok(api::RenderTaskSpec {
-        bootstrap: Some(config),
+        bootstrap: Some(api::BootstrapConfig { chart: order.chart.clone(), input }),
         ..common(target, &order.coordinates, &order.registry, plain_http)
     })
 }

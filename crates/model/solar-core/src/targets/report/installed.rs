@@ -265,6 +265,9 @@ impl<'a> Comparison<'a> {
             return Needed::All;
         }
         let Some(evidence) = self.evidence else { return Needed::default() };
+        if evidence.report.invalid().is_some() {
+            return Needed::All;
+        }
         let mut digests: BTreeSet<_> = evidence.report.digests().collect();
         // The cluster pulls the current charts from the current registry, so their copies in an earlier one can go.
         if self.current.is_some() && evidence.has_bootstrap() {
