@@ -206,12 +206,10 @@ fn hidden(value: &Value, counterpart: Option<&Value>, if_changed: &str) -> Value
     }
 }
 
-/// Replaces the checksum of `restartOnConfig`. A reader could test guessed passwords against it, and it would set Targets with
-/// the same change apart.
-fn hide_checksum(object: &mut Value, other: Option<&Value>, if_changed: &str) {
-    let path = format!("/spec/template/metadata/annotations/{}", CHECKSUM_ANNOTATION.replace('/', "~1"));
-    if let Some(value) = object.pointer_mut(&path) {
-        *value = hidden(value, other.and_then(|it| it.pointer(&path)), if_changed);
+/// Hides the field at `pointer`, if `object` has it.
+fn hide_field(object: &mut Value, pointer: &str, other: Option<&Value>, if_changed: &str) {
+    if let Some(value) = object.pointer_mut(pointer) {
+        *value = hidden(value, other.and_then(|it| it.pointer(pointer)), if_changed);
     }
 }
 
@@ -232,18 +230,18 @@ fn hide(secret: &mut Value, other: Option<&Value>, if_changed: &str) {
     }
     // A manifest that was copied from a cluster repeats its data there.
     let copy = "/metadata/annotations/kubectl.kubernetes.io~1last-applied-configuration";
-    if let Some(value) = secret.pointer_mut(copy) {
-        *value = hidden(value, other.and_then(|it| it.pointer(copy)));
-    }
+    hide_field(secret, copy, other, if_changed);
 }
 
 fn hunks(key: &Key, before: Option<&Object>, after: Option<&Object>) -> Vec<Hunk> {
+    // A reader could test guessed passwords against the checksum, and it would set Targets with the same change apart.
+    let checksum = format!("/spec/template/metadata/annotations/{}", CHECKSUM_ANNOTATION.replace('/', "~1"));
     let text = |object: Option<&Object>, other: Option<&Object>, if_changed: &str| {
         let Some(mut value) = object.map(|it| it.value.clone()) else { return String::new() };
         if key.is_secret() {
             hide(&mut value, other.map(|it| &it.value), if_changed);
         }
-        hide_checksum(&mut value, other.map(|it| &it.value), if_changed);
+        hide_field(&mut value, &checksum, other.map(|it| &it.value), if_changed);
         // A folded line would change as a whole when a word is added.
         let options = serde_saphyr::ser_options! { folded_wrap_chars: 1 << 30, min_fold_chars: 1 << 30 };
         serde_saphyr::to_string_with_options(&value, options).unwrap_or_else(|_| format!("{value:#}\n"))

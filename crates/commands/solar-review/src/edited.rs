@@ -1,13 +1,10 @@
 //! Edited copies of a chart, for what differs on a cluster and `helm template` has no flag for.
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use kyaml::Node;
-
-pub(crate) type Files = BTreeMap<String, Vec<u8>>;
+use solar_render::folder::Files;
 
 const REVISION: &str = ".Release.Revision";
 

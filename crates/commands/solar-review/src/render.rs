@@ -79,7 +79,7 @@ pub(crate) async fn objects(
 
     let first = prepared.template(&flags).await?;
     let read = |output: &[u8]| {
-        let reprinted = extras.is_reprinted.then(|| faults::print_as_flux(output));
+        let reprinted = extras.is_reprinted.then(|| faults::read_as_flux(output, true).0);
         parse(reprinted.as_deref().unwrap_or(output)).map(objects::flatten)
     };
     let templated = read(&first);
@@ -107,7 +107,7 @@ pub(crate) async fn objects(
         prepared.workplace.write("chart.tgz", package)?;
         on_cluster = prepared.template(&flags).await.ok();
     }
-    let (on_cluster, mut faults) = faults::read_as_flux(on_cluster.as_ref().unwrap_or(&first));
+    let (on_cluster, mut faults) = faults::read_as_flux(on_cluster.as_ref().unwrap_or(&first), false);
 
     // Helm prints the files of the folder `crds` first.
     let mut templated = templated?;

@@ -17,7 +17,7 @@ use serde_json::Value;
 pub(crate) use self::kinds::{Apis, built_in};
 pub use self::verdict::Faults;
 pub(crate) use self::verdict::{Circumstances, applies_on_server, judge};
-pub(crate) use self::yaml::{print_as_flux, read_as_flux};
+pub(crate) use self::yaml::read_as_flux;
 use crate::objects::Key;
 use crate::render::FROM_CLUSTER;
 

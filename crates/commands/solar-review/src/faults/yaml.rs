@@ -13,7 +13,9 @@ pub(super) fn is_old_boolean(word: &str) -> bool {
 }
 
 /// Returns `output` with quotes around words such as `yes`, and the keys that it has twice.
-pub(crate) fn read_as_flux(output: &[u8]) -> (Vec<u8>, Vec<Fault>) {
+///
+/// With `prints_all`, it prints each document again as Flux does, which also changes some folded text.
+pub(crate) fn read_as_flux(output: &[u8], prints_all: bool) -> (Vec<u8>, Vec<Fault>) {
     let (mut parts, mut found) = (Vec::new(), Vec::new());
     // One at a time, because the limits of the parser count for its whole input.
     for part in String::from_utf8_lossy(output).split("\n---\n") {
@@ -25,26 +27,10 @@ pub(crate) fn read_as_flux(output: &[u8]) -> (Vec<u8>, Vec<Fault>) {
             note_repeated_keys(&only.root, Place::top(object, &mut found));
         }
         let quoted: usize = documents.iter_mut().map(|it| quote_words(&mut it.root)).sum();
-        parts.push(if quoted > 0 { kyaml::print(&documents) } else { part.to_owned() });
+        let is_printed = quoted > 0 || prints_all && !documents.is_empty();
+        parts.push(if is_printed { kyaml::print(&documents) } else { part.to_owned() });
     }
     (parts.join("\n---\n").into_bytes(), found)
-}
-
-/// Returns `output` as Flux prints it again. That changes words such as `yes`, and some folded text.
-pub(crate) fn print_as_flux(output: &[u8]) -> Vec<u8> {
-    let print = |part: &str| {
-        let mut documents = kyaml::parse(&format!("{part}\n")).unwrap_or_default();
-        for document in &mut documents {
-            quote_words(&mut document.root);
-        }
-        if documents.is_empty() { part.to_owned() } else { kyaml::print(&documents) }
-    };
-    String::from_utf8_lossy(output)
-        .split("\n---\n")
-        .map(print)
-        .collect::<Vec<_>>()
-        .join("\n---\n")
-        .into_bytes()
 }
 
 /// Returns how many words it has quoted.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use futures::{StreamExt as _, stream};
 use serde_json::Value;
 use solar_api::HelmPatch;
-use solar_render::folder::remove_checksums;
+use solar_render::folder::{Files, remove_checksums};
 use tokio::sync::Semaphore;
 
 use self::comparison::Comparable;
@@ -223,7 +223,7 @@ impl Sides<'_> {
         matches!(&self.replacement.old, Former::Chart(call) if call.is_upgraded)
     }
 
-    async fn new_chart(&self, edit: impl FnOnce(&mut edited::Files)) -> Result<Rendering, Failure> {
+    async fn new_chart(&self, edit: impl FnOnce(&mut Files)) -> Result<Rendering, Failure> {
         // Argo CD applies what Helm prints. In the other cases, both sides have passed through kustomize.
         let is_reprinted = matches!(&self.replacement.old, Former::Chart(call) if !call.is_upgraded);
         let extras = Extras { is_reprinted, ..Extras::default() };
@@ -241,7 +241,7 @@ impl Sides<'_> {
             values: call.values.clone(),
             settings,
         };
-        let edit = |files: &mut edited::Files| {
+        let edit = |files: &mut Files| {
             files.extend(call.defaults.clone().map(|it| ("values.yaml".to_owned(), it.into_bytes())));
         };
         let extras = Extras { parameters: &call.parameters, is_reprinted: false };
@@ -253,7 +253,7 @@ impl Sides<'_> {
         &self,
         side: &Side,
         moment: Moment<'_>,
-        edit: impl FnOnce(&mut edited::Files),
+        edit: impl FnOnce(&mut Files),
         extras: &Extras<'_>,
     ) -> Result<Rendering, Failure> {
         let (chart, is_moved) = (self.chart, matches!(moment, Moment::After));
