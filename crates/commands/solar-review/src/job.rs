@@ -131,13 +131,6 @@ pub enum Stay {
     IsReplaced,
 }
 
-impl Stay {
-    /// Returns whether the Target has these objects before the change.
-    pub(crate) fn ran_before(self) -> bool {
-        self != Self::Arrives
-    }
-}
-
 /// Returns the charts that `jobs` need.
 pub(crate) fn addresses(jobs: &[Job]) -> BTreeSet<&Address> {
     jobs.iter().flat_map(|job| [&job.old, &job.new]).flatten().map(|side| &side.setup.chart).collect()

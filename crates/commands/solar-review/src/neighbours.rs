@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::gains::Gains;
 use crate::shared::{Rendered, content};
 use crate::summary::Part;
-use crate::{Address, Charts, Job, Resident, Setup, Side};
+use crate::{Address, Charts, Job, Resident, Setup, Side, Stay};
 
 /// One workload beside a job with new objects. It stands for all Targets of the part on which it has the same input.
 pub(crate) struct Neighbour<'a> {
@@ -21,7 +21,7 @@ pub(crate) struct Neighbour<'a> {
 fn beside<'a>(part: &Part<'a>) -> impl Iterator<Item = (&'a Job, &'a Resident)> {
     let jobs = if part.finding.creates_objects() { &part.jobs[..] } else { &[] };
     let all = jobs.iter().flat_map(|job| job.residents.iter().map(move |resident| (*job, resident)));
-    all.filter(|(job, resident)| *resident.release != job.release || resident.stay.ran_before())
+    all.filter(|(job, resident)| *resident.release != job.release || resident.stay != Stay::Arrives)
 }
 
 /// Returns the charts that [`of`] needs.

@@ -62,7 +62,7 @@ impl Key {
     }
 
     pub fn title(&self) -> String {
-        crate::difference::title(&self.kind, &self.namespace, &self.name)
+        crate::difference::title(&self.kind, &self.namespace, &self.name).trim().to_owned()
     }
 
     /// Returns its namespace in a workload whose own is `default`.

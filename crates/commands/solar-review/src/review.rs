@@ -261,7 +261,7 @@ pub async fn review(
         future::ok(())
     };
     stream::iter(cases).map(|it| reviewer.part(it)).buffered(window).try_for_each(add).await?;
-    let mut parts = joined.into_parts();
+    let mut parts = joined.parts;
     left_out.retain(|jobs| !jobs.is_empty());
     parts.extend(left_out.into_iter().map(|jobs| Part { jobs, finding: JobResult::LeftOut }));
 

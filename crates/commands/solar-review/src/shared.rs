@@ -70,10 +70,6 @@ impl<'a> Pair<'a> {
         Some(Self { job, own: &job.new.as_ref()?.setup, other })
     }
 
-    fn is_one_owner(&self) -> bool {
-        self.own.is_one_owner_with(&self.other.side.setup)
-    }
-
     fn key(&self) -> (String, String) {
         (self.job.release.clone(), self.other.release.to_string())
     }
@@ -133,7 +129,7 @@ impl Shared {
 
     /// A Namespace in which something runs exists, even if no workload has it: Flux has made it, or it was left behind.
     fn find_inhabited(&mut self, pair: &Pair<'_>, objects: &[&mut ObjectChange], claims: Option<&Claims>) {
-        if !pair.other.stay.ran_before() || pair.own.settings.helm.take_ownership {
+        if pair.other.stay == Stay::Arrives || pair.own.settings.helm.take_ownership {
             return;
         }
         for object in objects.iter().filter(|it| it.group.is_empty() && it.kind == "Namespace") {
@@ -171,7 +167,7 @@ impl Shared {
                  labels into the Namespace instead"
             );
             self.errors.entry(key).or_insert(error);
-        } else if !pair.is_one_owner()
+        } else if !pair.own.is_one_owner_with(other)
             && other.settings.depends_on.iter().all(|it| it.name != pair.job.workload)
         {
             let doubt = format!(
@@ -188,7 +184,7 @@ impl Shared {
         self.find_inhabited(&pair, objects, claims.and_then(|it| it.as_ref().ok()));
         self.find_made_by_flux(&pair, objects);
         let (doubtful, why) = match claims {
-            _ if pair.is_one_owner() => return,
+            _ if pair.own.is_one_owner_with(&pair.other.side.setup) => return,
             Some(Ok(claims)) => return self.find_owned(&pair, objects, claims),
             // Otherwise one chart that needs `valuesFrom` would put a doubt on every new object of its Targets.
             Some(Err(why)) => {

@@ -81,7 +81,7 @@ impl Part<'_> {
 /// Parts of which no two are alike, in the order of their arrival.
 #[derive(Default)]
 pub(crate) struct Joined<'a> {
-    parts: Vec<Part<'a>>,
+    pub parts: Vec<Part<'a>>,
     /// Their positions by the hash of their likeness, because each Target may have a part of its own.
     positions: BTreeMap<u64, Vec<usize>>,
 }
@@ -105,10 +105,6 @@ impl<'a> Joined<'a> {
             own.unseen.extend(other.unseen);
             own.has_secret |= other.has_secret;
         }
-    }
-
-    pub fn into_parts(self) -> Vec<Part<'a>> {
-        self.parts
     }
 }
 

@@ -80,7 +80,7 @@ impl<'a> Place<'a> {
     fn note(&mut self, refusal: Refusal, problem: &str) {
         let key = Key::of(self.object);
         self.found.push(Fault {
-            title: key.title().trim().to_owned(),
+            title: key.title(),
             kind: key.kind,
             hook: hook_of(self.object).map(str::to_owned),
             path: self.path.clone(),

@@ -19,17 +19,13 @@ pub(super) struct Comparable {
     rehashed: Vec<Key>,
 }
 
-fn name(key: &Key) -> String {
-    key.title().trim().to_owned()
-}
-
 pub(super) fn hooks(objects: &Objects) -> Hooks {
     let mut hooks = Hooks::default();
     for (key, object) in objects {
         let annotations = &object.value["metadata"]["annotations"];
         match annotations["helm.sh/hook"].as_str() {
             Some(events) => hooks.events.extend(events.split(',').map(|it| it.trim().to_owned())),
-            None => hooks.of_argo.extend(annotations.get("argocd.argoproj.io/hook").map(|_| name(key))),
+            None => hooks.of_argo.extend(annotations.get("argocd.argoproj.io/hook").map(|_| key.title())),
         }
     }
     hooks
@@ -86,11 +82,11 @@ impl Comparable {
         let difference = |key: &Key| match (self.objects.get(key), new.objects.get(key)) {
             (Some(old), Some(new)) => {
                 let (path, old, new) = first_difference(&old.value, &new.value, "")?;
-                Some(format!("{}: {}", name(key), describe(key, path.trim_start_matches('.'), old, new)))
+                Some(format!("{}: {}", key.title(), describe(key, path.trim_start_matches('.'), old, new)))
             }
             (Some(_), None) if dispensable.contains(&[key.group.clone(), key.kind.clone()]) => None,
-            (Some(_), None) => Some(format!("{} is missing", name(key))),
-            (None, _) => Some(format!("{} is new", name(key))),
+            (Some(_), None) => Some(format!("{} is missing", key.title())),
+            (None, _) => Some(format!("{} is new", key.title())),
         };
         keys.into_iter().filter_map(difference).collect()
     }
@@ -101,7 +97,7 @@ impl Comparable {
             new.objects.iter().filter(|(key, it)| it.role != Role::Hook && !key.name.contains(RANDOM));
         let refusals = lasting.filter_map(|(key, new)| {
             let why = danger::of_change(key, &self.objects.get(key)?.value, &new.value)?;
-            Some(format!("{}: with the new version of its chart, {why}", name(key)))
+            Some(format!("{}: with the new version of its chart, {why}", key.title()))
         });
         refusals.collect()
     }
@@ -117,12 +113,12 @@ impl Comparable {
                     .any(|it| it.namespace == key.namespace && names_secret(template, &it.name))
         };
         let workloads = new.objects.iter().filter_map(|(key, it)| Some((key, pod_template(key, it)?)));
-        workloads.filter(|(key, template)| restarts(key, template)).map(|(key, _)| name(key)).collect()
+        workloads.filter(|(key, template)| restarts(key, template)).map(|(key, _)| key.title()).collect()
     }
 
     pub fn random_secrets(&self) -> BTreeSet<String> {
         let secrets = self.objects.iter().filter(|(key, it)| key.is_secret() && it.role != Role::Hook);
-        secrets.filter(|(_, it)| !random_paths(&it.value).is_empty()).map(|(key, _)| name(key)).collect()
+        secrets.filter(|(_, it)| !random_paths(&it.value).is_empty()).map(|(key, _)| key.title()).collect()
     }
 }
 
