@@ -1,4 +1,4 @@
-//! A plan names the configuration that no Pod tries.
+//! A plan names the configuration that no Pod tries, or that Pods lose.
 
 use serde_json::json;
 use test_support::repository::config_map;
@@ -16,8 +16,25 @@ spec:
     metadata: {labels: {app: web}}
     spec: {containers: [{name: main, image: images.example/web:1, envFrom: [{configMapRef: {name: settings}}, {secretRef: {name: db}}]}]}
 ";
+const CRON_JOB: &str = "
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: report}
+spec:
+  schedule: '@daily'
+  jobTemplate:
+    spec:
+      template:
+        spec:
+          restartPolicy: Never
+          containers:
+            - name: main
+              image: images.example/report:1
+              env: [{name: A, valueFrom: {configMapKeyRef: {name: settings, key: a}}}]
+";
 const UNTRIED: &str = "ConfigMap settings changes, but the Pods of Deployment web do not restart";
 const FLAGS: &str = "--render --fail-on canary";
+const DANGER: &str = "--render --fail-on danger";
 
 #[test]
 fn a_changed_setting_of_a_chart_is_untried_if_the_release_has_stages() {
@@ -174,5 +191,83 @@ fn a_changed_secret_without_a_known_reader_is_untried() {
         repository.commit("Begin");
         repository.replace("app/db.yaml", "first", "second");
         plan(&repository, FLAGS).is(expected.is_some().into(), expected.as_slice());
+    }
+}
+
+#[test]
+fn a_renamed_object_or_a_removed_key_is_dangerous_if_a_cron_job_still_reads_it() {
+    let Some(repository) = fleet() else { return };
+    let readers = "the Pods of CronJob report still use the";
+    let optional = CRON_JOB.replace("key: a", "key: a, optional: true");
+    let moved = CRON_JOB.replace("name: settings", "name: renamed");
+    name(&repository, "web", json!({}));
+    repository.write("app/map.yaml", config_map("settings", "a: first, b: second"));
+    repository.write("app/job.yaml", CRON_JOB);
+    repository.commit("Begin");
+    for (map, data, job, expected) in [
+        ("renamed", "a: first", CRON_JOB, Some(format!("settings is deleted: {readers} name settings"))),
+        ("settings", "b: second", CRON_JOB, Some(format!("settings is changed: {readers} key a"))),
+        ("settings", "a: first", CRON_JOB, None),
+        ("renamed", "a: first", optional.as_str(), None),
+        ("renamed", "a: first", moved.as_str(), None),
+    ] {
+        repository.write("app/map.yaml", config_map(map, data));
+        repository.write("app/job.yaml", job);
+        plan(&repository, DANGER).is(expected.is_some().into(), expected.as_deref().as_slice());
+    }
+}
+
+#[test]
+fn a_deleted_object_names_its_readers_in_all_other_releases_of_its_namespace() {
+    let Some(repository) = fleet() else { return };
+    name(&repository, "settings", json!({ "targetNamespace": "shop" }));
+    repository.write("app/map.yaml", config_map("settings", "a: first"));
+    for (release, namespace, reader) in
+        [("web", "shop", DEPLOYMENT), ("report", "shop", CRON_JOB), ("far", "other", DEPLOYMENT)]
+    {
+        let chart = json!({ "url": format!("file://../{release}") });
+        name(&repository, release, json!({ "chart": chart, "targetNamespace": namespace }));
+        repository.write(&format!("{release}/reader.yaml"), reader);
+    }
+    repository.commit("Begin");
+    let parts = [
+        "ConfigMap settings is deleted: the Pods of",
+        "Deployment web in Release fleet/web still use the name settings",
+        "CronJob report in Release fleet/report still use the name settings",
+    ];
+    repository.write("app/map.yaml", config_map("renamed", "a: first"));
+    plan(&repository, DANGER).is(1, &parts).lacks("in Release fleet/far");
+
+    repository.replace("web/reader.yaml", "name: settings", "name: renamed");
+    plan(&repository, DANGER).is(1, &parts[2..]).lacks(parts[1]);
+    repository.replace("report/reader.yaml", "name: settings", "name: renamed");
+    plan(&repository, DANGER).is(0, &[]);
+
+    repository.commit("Rename");
+    repository.git(&["rm", "-q", "fleet/settings.yaml"]);
+    plan(&repository, DANGER).is(1, &["UNINSTALL", "in Release fleet/web still use the name renamed"]);
+}
+
+#[test]
+fn a_release_that_is_not_rendered_only_may_read_a_deleted_object_and_no_generated_one() {
+    let Some(repository) = fleet() else { return };
+    let unknown = "is deleted, but no Pod is known to try the change. Release fleet/web may read it";
+    repository.chart("chart", "web", "");
+    repository.write("chart/templates/web.yaml", "{{ required \"a is required\" .Values.a }}");
+    name(&repository, "web", json!({ "chart": { "url": "file://../chart" }, "targetNamespace": "shop" }));
+    name(&repository, "settings", json!({ "rollout": stages(), "targetNamespace": "shop" }));
+    let write = |map: &str| {
+        repository.write("app/map.yaml", config_map(map, "a: first"));
+        repository.write("app/job.yaml", CRON_JOB.replace("settings", map));
+    };
+    for (before, after, expected) in
+        [("settings", "renamed", Some(unknown)), ("settings-g2hk5mt976", "settings-bbf4t8c5dk", None)]
+    {
+        write(before);
+        repository.commit("Begin");
+        write(after);
+        plan(&repository, "--render --fail-on canary,danger")
+            .is(expected.is_some().into(), expected.as_slice())
+            .lacks("DANGER");
     }
 }

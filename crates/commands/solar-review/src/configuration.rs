@@ -1,4 +1,4 @@
-//! Finds the changes of ConfigMaps and Secrets that no Pod tries, because the Pods that read them do not restart.
+//! Finds the changes of ConfigMaps and Secrets that no Pod tries, because their Pods do not restart, and the losses that stop new Pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,13 +63,14 @@ struct Use<'a> {
     /// The entries that it reads. Empty for all.
     entries: Vec<&'a str>,
     is_volume: bool,
+    is_optional: bool,
 }
 
 impl Use<'_> {
     /// Returns whether it reads one of the `entries`, if it names `key`.
     fn reads(&self, key: &Key, entries: &BTreeSet<String>) -> bool {
         self.kind == key.kind
-            && (self.entries.is_empty() || self.entries.iter().any(|it| entries.contains(*it)))
+            && entries.iter().any(|it| self.entries.is_empty() || self.entries.contains(&it.as_str()))
     }
 }
 
@@ -109,7 +110,7 @@ fn uses_in<'a>(spec: &'a Value, part: &'a Value, volume: Option<&Value>) -> Vec<
             entries = sub_paths(spec, volume).unwrap_or_default();
         }
         let name = value["secretName"].as_str().or(value["name"].as_str()).unwrap_or_default();
-        found.push(Use { kind, name, entries, is_volume });
+        found.push(Use { kind, name, entries, is_volume, is_optional: value["optional"] == true });
     }
     found
 }
@@ -122,6 +123,12 @@ pub(crate) fn pod_template<'a>(key: &Key, Object { role, value }: &'a Object) ->
     (has_pods && !keeps_pods && *role != Role::Hook).then(|| &spec["template"])
 }
 
+/// Returns the references of any `object` that starts Pods, also of a Job or a CronJob, or that is a Pod.
+fn all_uses(object: &Value) -> Vec<Use<'_>> {
+    let places = [&object["spec"]["jobTemplate"]["spec"]["template"], &object["spec"]["template"], object];
+    places.into_iter().filter(|it| it["spec"]["containers"].is_array()).flat_map(uses).collect()
+}
+
 /// Returns whether a Pod `template` uses the Secret `name`.
 pub(crate) fn names_secret(template: &Value, name: &str) -> bool {
     uses(template).iter().any(|it| it.kind == "Secret" && it.name == name)
@@ -132,33 +139,65 @@ fn entries(config: &Value) -> BTreeMap<&str, &Value> {
     fields.flatten().map(|(key, value)| (key.as_str(), value)).collect()
 }
 
-/// A ConfigMap or a Secret whose entries change.
+/// A ConfigMap or a Secret whose entries change, or that is deleted.
 #[derive(Clone, Debug)]
 pub(crate) struct Changed {
     pub key: Key,
     /// Where it lies on the cluster.
     pub namespace: String,
-    /// The keys of the entries that differ.
-    entries: BTreeSet<String>,
+    /// The keys of the entries that differ. Empty if it is deleted, or replaced by one with another hash.
+    pub entries: BTreeSet<String>,
+    /// What Pods can no longer refer to: the name of an object, or that name with the key of an entry.
+    pub lost: Vec<(String, Option<String>)>,
     after: Value,
-    /// Whether Pods of its own workload read the change.
+    /// Whether Pods of its own workload read the change. Those of a generated name are assumed to follow it.
     pub is_read: bool,
 }
 
 impl Changed {
     /// Returns what changes from `old` to `new`, for a workload in `namespace`.
     pub fn all(old: &Objects, new: &Objects, namespace: &str) -> Vec<Self> {
-        let of = |(key, Object { value, .. }): (&Key, &Object)| {
-            let (before, after) = (entries(&old.get(key)?.value), entries(value));
+        let predecessors = generated::predecessors(old, new);
+        let of = |(earlier, Object { role, value }): (&Key, &Object)| {
+            let key = predecessors.iter().find(|(_, it)| **it == earlier).map_or(earlier, |(key, _)| *key);
+            let next = new.get(key).map_or(value, |it| &it.value);
+            let (before, after) = (entries(value), entries(next));
+            let is_deleted = *role == Role::Ordinary && !new.contains_key(earlier);
+            let mut lost = Vec::from_iter(is_deleted.then(|| (earlier.name.clone(), None)));
+            let removed = before.keys().filter(|it| !after.contains_key(*it));
+            lost.extend(removed.map(|it| (key.name.clone(), Some((*it).to_owned()))));
             let differing = before.keys().chain(after.keys()).filter(|it| before.get(*it) != after.get(*it));
-            let entries: BTreeSet<_> = differing.map(|it| (*it).to_owned()).collect();
-            entries.first()?;
-            let place = key.namespace_or(namespace).to_owned();
-            let changed =
-                Self { key: key.clone(), namespace: place, entries, after: value.clone(), is_read: false };
-            Some(Self { is_read: changed.is_read_in(new, namespace), ..changed })
+            let entries: BTreeSet<_> =
+                differing.filter(|_| key == earlier).map(|it| (*it).to_owned()).collect();
+            if entries.is_empty() && lost.is_empty() {
+                return None;
+            }
+            let is_read = entries.is_empty() && generated::stem(&key.name).is_some();
+            let (place, after) = (key.namespace_or(namespace).to_owned(), next.clone());
+            let changed = Self { key: key.clone(), namespace: place, entries, lost, after, is_read };
+            Some(Self { is_read: is_read || changed.is_read_in(new, namespace), ..changed })
         };
-        new.iter().filter(|(key, _)| key.is_configuration()).filter_map(of).collect()
+        old.iter().filter(|(key, _)| key.is_configuration()).filter_map(of).collect()
+    }
+
+    /// Returns a danger for each loss that Pods among the `objects` of a workload in `namespace` need. `of_release` follows their names.
+    pub fn dangers(&self, objects: &Objects, namespace: &str, of_release: &str) -> Vec<(Key, String)> {
+        let near = objects.iter().filter(|(key, _)| key.namespace_or(namespace) == self.namespace);
+        let danger = |(name, entry): &(String, Option<String>)| {
+            let is_meant = |kind: &str, named: &str| kind == self.key.kind && named == name.as_str();
+            let is_provided = entry.is_none() && near.clone().any(|(key, _)| is_meant(&key.kind, &key.name));
+            let needs = |it: &Use<'_>| {
+                let names_entry = entry.as_deref().is_none_or(|entry| it.entries.contains(&entry));
+                is_meant(it.kind, it.name) && names_entry && !it.is_optional
+            };
+            let readers = near.clone().filter(|(_, it)| all_uses(&it.value).iter().any(needs));
+            let owners = readers.map(|(key, _)| key.title()).collect::<Vec<_>>().join(" and ");
+            let what = entry.as_ref().map_or_else(|| format!("name {name}"), |it| format!("key {it}"));
+            let why =
+                format!("the Pods of {owners}{of_release} still use the {what}, so new ones may not start");
+            (!owners.is_empty() && !is_provided).then(|| (self.key.clone(), why))
+        };
+        self.lost.iter().filter_map(danger).collect()
     }
 
     /// Returns whether Pods among the `objects` of a workload in `namespace` read the change.
@@ -173,8 +212,9 @@ impl Changed {
 
     /// Returns a sentence that ends with `more`, unless Pods of its own workload read the change.
     pub fn unread(&self, more: &str) -> Option<String> {
-        let title = self.key.title();
-        (!self.is_read).then(|| format!("{title} changes, but no Pod is known to try the change. {more}"))
+        let (title, verb) =
+            (self.key.title(), if self.entries.is_empty() { "is deleted" } else { "changes" });
+        (!self.is_read).then(|| format!("{title} {verb}, but no Pod is known to try the change. {more}"))
     }
 }
 
@@ -311,6 +351,76 @@ mod tests {
         ] {
             let [old, new] = ["1", "2"].map(|text| workload(text, &pod(&spec)));
             assert_eq!((kinds(&old, &new).as_str(), kinds(&old, &old).as_str()), (expected, ""), "{spec}");
+        }
+    }
+
+    /// Returns the object `owner`, and a ConfigMap for each word, which is its name and its keys. The key `kept` keeps it.
+    fn beside(owner: &Value, words: &str) -> Objects {
+        let config = |word: &str| {
+            let (name, keys) = word.split_once(':').unwrap();
+            let data: BTreeMap<_, _> = keys.split(',').map(|key| (key, "text")).collect();
+            let policy = if keys == "kept" { "keep" } else { "" };
+            let metadata = json!({ "name": name, "annotations": { "helm.sh/resource-policy": policy } });
+            json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data })
+        };
+        collect(Vec::new(), words.split_whitespace().map(config).chain([owner.clone()]).collect(), "own")
+    }
+
+    fn dangers(owner: &Value, before: &str, after: &str) -> Vec<String> {
+        let new = beside(owner, after);
+        let changed = Changed::all(&beside(owner, before), &new, "own");
+        changed.iter().flat_map(|it| it.dangers(&new, "own", "")).map(|(_, why)| why).collect()
+    }
+
+    #[test]
+    fn a_loss_is_dangerous_if_a_pod_requires_the_name_or_the_key() {
+        let all = |name: &str| json!({ "configMapRef": { "name": name } });
+        let one = |name: &str| json!({ "configMapKeyRef": { "name": name, "key": "a" } });
+        let listed = json!({ "configMap": { "name": "c", "items": [{ "key": "a" }] } });
+        for (reference, before, after, expected) in [
+            (all("c"), "c:a", "", Some("name c")),
+            (all("c"), "c:a", "d:a", Some("name c")),
+            (all("d"), "c:a", "d:a", None),
+            (all("c"), "c:kept", "", None),
+            (all("c"), "c:a,b", "c:b", None),
+            (all("c"), "", "", None),
+            (one("c"), "c:a", "", Some("name c")),
+            (one("c"), "c:a,b", "c:b", Some("key a")),
+            (one("c"), "c:a,b", "c:a", None),
+            (listed, "c:a,b", "c:b", Some("key a")),
+            (json!({ "secretRef": { "name": "c" } }), "c:a", "", None),
+            (json!({ "configMapRef": { "name": "c", "optional": true } }), "c:a", "", None),
+            (json!({ "configMapRef": { "name": "c", "optional": false } }), "c:a", "", Some("name c")),
+            (json!({ "configMapKeyRef": { "name": "c", "key": "a", "optional": true } }), "c:a", "c:b", None),
+            (one("c-222222"), "c-111111:a", "c-222222:a", None),
+            (one("c-111111"), "c-111111:a", "c-222222:a", Some("name c-111111")),
+            (one("c-222222"), "c-111111:a", "c-222222:b", Some("key a")),
+        ] {
+            let spec = json!({ "containers": [reference] });
+            let owner = json!({ "kind": "Pod", "metadata": { "name": "p" }, "spec": spec });
+            let sentence =
+                |it: &str| format!("the Pods of Pod p still use the {it}, so new ones may not start");
+            let expected = Vec::from_iter(expected.map(sentence));
+            assert_eq!(dangers(&owner, before, after), expected, "{reference}: {before} to {after}");
+        }
+    }
+
+    #[test]
+    fn all_that_starts_pods_in_the_namespace_can_miss_an_object() {
+        let spec = json!({ "containers": [{ "envFrom": [{ "configMapRef": { "name": "c" } }] }] });
+        for (kind, namespace, mut owner, expected) in [
+            ("Deployment", "own", pod(&spec), 1),
+            ("Deployment", "other", pod(&spec), 0),
+            ("Job", "own", pod(&spec), 1),
+            ("CronJob", "own", json!({ "spec": { "jobTemplate": pod(&spec) } }), 1),
+            ("Other", "own", json!({ "spec": { "configMapRef": { "name": "c" } } }), 0),
+        ] {
+            owner["kind"] = kind.into();
+            owner["metadata"] = json!({ "name": "p", "namespace": namespace });
+            assert_eq!(dangers(&owner, "c:a", "").len(), expected, "{kind} in {namespace}");
+            let old = beside(&owner, "c:a");
+            let changed = Changed::all(&old, &Objects::new(), "own");
+            assert!(changed[0].dangers(&old, "own", "").is_empty(), "{kind} brings its own");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Finds the other workloads of a Target whose Pods may read a changed ConfigMap or Secret.
+//! Finds the other workloads of a Target whose Pods may read a changed or deleted ConfigMap or Secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,9 +20,11 @@ pub(crate) struct Candidate<'a> {
     pub parts: BTreeSet<usize>,
 }
 
-/// Returns the other workloads beside the changed configuration of `part`. Without stages, no Target would try it first anyway.
+/// Returns the other workloads beside the changed configuration of `part`. Without stages, only a loss matters.
 fn beside<'a>(part: &Part<'a>) -> impl Iterator<Item = (&'a Job, &'a Resident)> {
-    let jobs = part.jobs.iter().filter(|job| job.stage.is_some() && !part.finding.changed().is_empty());
+    let changed = part.finding.changed();
+    let has_loss = changed.iter().any(|it| !it.lost.is_empty());
+    let jobs = part.jobs.iter().filter(move |job| has_loss || job.stage.is_some() && !changed.is_empty());
     let all = jobs.flat_map(|job| job.residents.iter().map(move |resident| (*job, resident)));
     all.filter(|(job, resident)| *resident.release != job.release && resident.stay != Stay::IsReplaced)
 }
@@ -64,8 +66,8 @@ pub(crate) fn of<'a>(parts: &[Part<'a>], charts: &Charts) -> Vec<Candidate<'a>> 
     all
 }
 
-/// A sentence for each change that the Pods of a workload do not try, and the changed objects that they read or may read.
-pub(crate) type Reading = (BTreeSet<String>, Vec<Key>);
+/// A sentence for each change that the Pods of a workload do not try, the changed objects that they read or may read, and the dangers.
+pub(crate) type Reading = (BTreeSet<String>, Vec<Key>, Vec<(Key, String)>);
 
 /// Returns what `resident`, whose objects go from `old` to `new`, does with the changes of `part`.
 pub(crate) fn untried(
@@ -86,5 +88,7 @@ pub(crate) fn untried(
         }
     };
     let read = changed.iter().filter(|it| new.as_ref().ok().is_none_or(|new| it.is_read_in(new, namespace)));
-    (sentences, read.map(|it| it.key.clone()).collect())
+    let dangers =
+        |new: &Objects| changed.iter().flat_map(|it| it.dangers(new, namespace, advice.0)).collect();
+    (sentences, read.map(|it| it.key.clone()).collect(), new.as_ref().map(dangers).unwrap_or_default())
 }

@@ -215,9 +215,14 @@ impl Reviewer<'_> {
             Some((earlier, settings)) if earlier.helm.patches != settings.helm.patches => Remedy::Patch,
             _ => chart_after.map_or(Remedy::Checksum, |it| it.remedy),
         };
-        let namespace = job.new.as_ref().map_or("", |it| &it.setup.namespace);
-        let changed = old.zip(new).map(|(old, new)| Changed::all(old, new, namespace)).unwrap_or_default();
-        let untried = new.map(|new| configuration::untried(&changed, (old, new), namespace, ("", remedy)));
+        let namespace = job.new.as_ref().or(job.old.as_ref()).map_or("", |it| &it.setup.namespace);
+        let none = Objects::new();
+        let remaining = new.unwrap_or(&none);
+        let changed = old.map(|old| Changed::all(old, remaining, namespace)).unwrap_or_default();
+        let untried = configuration::untried(&changed, (old, remaining), namespace, ("", remedy));
+        for (key, danger) in changed.iter().flat_map(|it| it.dangers(remaining, namespace, "")) {
+            upgrade::mark(&mut objects, &key, &danger);
+        }
         let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);
         let left_behind = settings.filter(|it| gains_kept && !it.helm.take_ownership).map(|_| LEFT_BEHIND);
         let of_chart = chart_after.iter().flat_map(|it| it.unseen.iter().copied());
@@ -226,7 +231,7 @@ impl Reviewer<'_> {
             objects,
             faults,
             changed,
-            untried: untried.unwrap_or_default(),
+            untried,
             random: random.collect(),
             has_secret: [old, new].into_iter().flatten().flat_map(Objects::keys).any(Key::is_secret),
             unseen: of_chart.chain(values_from).chain(left_behind).collect(),
@@ -287,10 +292,13 @@ pub async fn review(
     let mut rendered = reviewer.claims.into_inner();
     Claims::share_kinds(rendered.values_mut().flatten().collect());
     let shared = shared::compare(&mut parts, &neighbours, &rendered);
-    for (position, (sentences, read)) in untried {
+    for (position, (sentences, read, dangers)) in untried {
         if let JobResult::Compared(comparison) = &mut parts[position].finding {
             comparison.untried.extend(sentences);
             comparison.changed.retain(|it| !read.contains(&it.key));
+            for (key, danger) in dangers {
+                upgrade::mark(&mut comparison.objects, &key, &danger);
+            }
         }
     }
     Ok(Review::of(parts, shared))

@@ -210,9 +210,9 @@ impl Group {
     }
 }
 
-/// Adds a sentence for each Secret without a reader. Those that other workloads may read have left `changed` by now.
+/// Adds a sentence for each changed Secret without a reader. Those that other workloads may read have left `changed` by now.
 fn all_untried(Comparison { changed, untried, .. }: &Comparison) -> BTreeSet<String> {
-    let secrets = changed.iter().filter(|it| it.key.is_secret());
+    let secrets = changed.iter().filter(|it| it.key.is_secret() && !it.entries.is_empty());
     let unread = secrets.filter_map(|it| it.unread("A wrong password would pass all stages"));
     untried.iter().cloned().chain(unread).collect()
 }

@@ -34,12 +34,16 @@ fn weight(Object { role, value }: &Object) -> Weight {
     }
 }
 
+/// Adds `danger` to those of the change of `key`.
 pub(crate) fn mark(changes: &mut [ObjectChange], key: &Key, danger: &str) {
     let is_meant = |it: &&mut ObjectChange| {
         [&it.group, &it.kind, &it.namespace, &it.name] == [&key.group, &key.kind, &key.namespace, &key.name]
     };
     for change in changes.iter_mut().filter(is_meant).filter(|it| it.action != Effect::Leave) {
-        change.danger.get_or_insert_with(|| danger.to_owned());
+        let known = change.danger.get_or_insert_with(|| danger.to_owned());
+        if !known.contains(danger) {
+            *known = format!("{known}. Also, {danger}");
+        }
     }
 }
 
