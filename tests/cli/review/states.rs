@@ -3,7 +3,7 @@
 use serde_json::json;
 use test_support::repository::{Repository, config_map, object, release};
 
-use super::{Ran, chart, fleet, name, plan, plan_command, stages, target};
+use super::{Ran, chart, fleet, name, plan, plan_command, stages, target, with_script};
 
 fn with_web(more: serde_json::Value) -> Option<Repository> {
     let repository = fleet()?;
@@ -27,6 +27,56 @@ fn only_a_release_without_stages_gets_a_note_about_them() {
             "{}",
             crate::cli::text(&said)
         );
+    }
+}
+
+#[test]
+fn a_folder_is_only_built_for_both_states_if_something_that_it_reads_has_changed() {
+    let Some(repository) = fleet() else { return };
+    repository.chart("library", "library", "");
+    let dependency = "dependencies: [{ name: library, version: 1.0.0, repository: 'file://../library' }]";
+    repository.chart("parent", "parent", dependency);
+    repository.chart("alone", "alone", "");
+    repository.write("base/kustomization.yaml", "resources: [map.yaml]\n");
+    repository.write("base/map.yaml", config_map("base", "text: a"));
+    repository.write("overlay/kustomization.yaml", "resources: [../base]");
+    repository.write(
+        "linked/kustomization.yaml",
+        "configMapGenerator: [{ name: linked, files: [one.txt, two.txt, chosen.txt] }]",
+    );
+    repository.write("linked/one.txt", "one");
+    repository.write("linked/two.txt", "two");
+    repository.link("linked/chosen.txt", "one.txt");
+    let folders = ["parent", "alone", "overlay", "linked"];
+    for folder in folders {
+        name(&repository, folder, json!({ "chart": { "url": format!("file://../{folder}") } }));
+    }
+    repository.commit("Begin");
+
+    let log = repository.outside.path().join("calls");
+    let [path, _] = ["helm", "kustomize"].map(|program| {
+        let real = test_bed::tool(program).unwrap();
+        let script = format!("echo {program} >>{}\nexec {} \"$@\"", log.display(), real.display());
+        with_script(&repository, program, &script)
+    });
+    for (edit, upgraded, calls) in [
+        ("true", "", [3, 2]),
+        ("echo 'a: b' >alone/values.yaml", "alone", [4, 2]),
+        ("echo '# more' >>library/templates/map.yaml", "parent", [5, 2]),
+        ("echo 'immutable: true' >>base/map.yaml", "overlay", [3, 3]),
+        ("echo 'namePrefix: new-' >>base/kustomization.yaml", "overlay", [3, 3]),
+        ("ln -sf two.txt linked/chosen.txt", "linked", [3, 3]),
+    ] {
+        repository.output("sh", &["-c", edit]);
+        repository.write("../calls", "");
+        let ran = Ran::of(plan_command(&repository, "--from-git HEAD -R -f fleet").env("PATH", &path));
+        ran.is(i32::from(!upgraded.is_empty()), &[]);
+        for folder in folders {
+            assert_eq!(ran.printed.contains(&format!("Upgrade {folder} ")), folder == upgraded, "{ran:?}");
+        }
+        let called = std::fs::read_to_string(&log).unwrap();
+        assert_eq!(["helm", "kustomize"].map(|it| called.matches(it).count()), calls, "{edit}");
+        repository.commit("Edit");
     }
 }
 

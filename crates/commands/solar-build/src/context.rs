@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use crate::helm::{self, Access};
+use crate::outputs::Outputs;
 use crate::parallel::lock;
 use crate::programs::Programs;
 use crate::root::Root;
@@ -15,6 +16,7 @@ pub(crate) struct Context<'a> {
     pub is_earlier: bool,
     pub programs: &'a Programs,
     pub access: Access<'a>,
+    pub outputs: Option<&'a Outputs>,
     pub dependencies: helm::Dependencies,
     /// The values files that Releases name.
     pub values_files: Mutex<BTreeSet<PathBuf>>,
@@ -25,8 +27,8 @@ pub(crate) struct Context<'a> {
 
 impl<'a> Context<'a> {
     pub fn new(root: Root, programs: &'a Programs, access: Access<'a>) -> Self {
-        let (dependencies, values_files, used, warnings) = Default::default();
-        Self { root, is_earlier: false, programs, access, dependencies, values_files, used, warnings }
+        let (is_earlier, outputs, dependencies, values_files, used, warnings) = Default::default();
+        Self { root, is_earlier, programs, access, outputs, dependencies, values_files, used, warnings }
     }
 
     pub fn warn(&self, warning: String) {

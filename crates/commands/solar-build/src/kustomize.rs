@@ -7,11 +7,13 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use solar_core::naming::hash::PayloadHash;
 use solar_input::filters;
 use tokio::process::Command;
 
 use crate::context::Context;
 use crate::objects::Found;
+use crate::outputs::{Fingerprint, reuse};
 use crate::programs::Failure;
 use crate::unbuilt::{Unbuilt, faults};
 use crate::{check, sops};
@@ -56,14 +58,19 @@ pub(crate) fn build(
     inputs.paths.iter().for_each(|path| context.note_use(path));
     inputs.check(context).map_err(faults)?;
     let shown = context.root.show(folder);
-    let objects = run(context, folder).map_err(|why| vec![why.at(&shown)])?;
+    let fingerprint = (!inputs.may_read_more).then_some(inputs.fingerprint);
+    let text = reuse(context.outputs.map(|it| &it.kustomized), fingerprint, || printed(context, folder));
+    let objects = text.and_then(|it| parse(&it)).map_err(|why| vec![why.at(&shown)])?;
     Ok((objects.into_iter().map(|object| (shown.clone(), object)).collect(), written))
 }
 
 /// Runs kustomize on `folder`, whose [`Inputs`] must have been checked.
 pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, Unbuilt> {
-    solar_input::objects(&printed(context, folder)?)
-        .map_err(|why| format!("in the output of kustomize, {why}").into())
+    parse(&printed(context, folder)?)
+}
+
+fn parse(printed: &str) -> Result<Vec<Value>, Unbuilt> {
+    solar_input::objects(printed).map_err(|why| format!("in the output of kustomize, {why}").into())
 }
 
 /// Like [`run`], for the text that kustomize prints.
@@ -106,6 +113,10 @@ pub(crate) struct Inputs {
     pub paths: BTreeSet<PathBuf>,
     /// Whether one of the files has an object of the controller's API group.
     pub has_own_kinds: bool,
+    /// It has an entry for each mention of a path, in their order, so that it also shows where each link leads.
+    fingerprint: Fingerprint,
+    /// Whether it has a remote base, or a plugin whose paths another kustomization could patch.
+    may_read_more: bool,
     encrypted: Vec<Encrypted>,
     errors: Vec<String>,
     warnings: Vec<String>,
@@ -214,19 +225,24 @@ struct Walk<'a> {
 }
 
 impl Walk<'_> {
+    fn note(&mut self, shown: &str, content: &[u8]) {
+        self.found.fingerprint.push((shown.into(), PayloadHash::of_bytes(content)));
+    }
+
     /// `plugins_of` is the folder of the kustomization whose plugins the objects in `folder` configure, if there is one.
     fn kustomization(&mut self, folder: &Path, plugins_of: Option<&Path>) {
+        // kustomize refuses a folder that has several of these files.
+        let present = FILES.map(|name| u8::from(folder.join(name).exists()));
+        self.note(&self.context.root.show(folder), &present);
+        self.found.may_read_more |= plugins_of.is_some();
         // kustomize itself names a loop, and a folder without a kustomization.
         let is_new = self.seen.insert((folder.to_owned(), plugins_of.map(Path::to_owned)));
         let Some(name) = file_in(folder).filter(|_| is_new) else { return };
         self.found.paths.insert(folder.to_owned());
         let file = self.context.root.show(&folder.join(name));
-        let documents = self
-            .context
-            .root
-            .resolve(folder, name)
-            .and_then(|it| solar_input::parse(&solar_input::text(&it)?));
-        let documents = documents.unwrap_or_else(|why| {
+        let text = self.context.root.resolve(folder, name).and_then(|it| solar_input::text(&it));
+        self.note(&file, text.as_deref().unwrap_or_default().as_bytes());
+        let documents = text.and_then(|it| solar_input::parse(&it)).unwrap_or_else(|why| {
             self.found.errors.push(format!("{file}: {why}"));
             Vec::new()
         });
@@ -279,6 +295,7 @@ impl Walk<'_> {
         } else if path.to_lowercase().contains("file://") {
             return Err("file:// could lead anywhere: write a relative path".to_owned());
         } else if is_remote(path) && !folder.join(path).exists() {
+            self.found.may_read_more = true;
             self.found.warnings.push(format!(
                 "{place} is fetched for each build, so the same commit may give another chart"
             ));
@@ -293,6 +310,7 @@ impl Walk<'_> {
             let file = self.context.root.show(&real);
             let in_file = |why: String| format!("{file}: {why}");
             let bytes = solar_input::bytes(&real).map_err(in_file)?;
+            self.note(&file, &bytes);
             filters::check(&bytes).map_err(in_file)?;
             let text = String::from_utf8_lossy(&bytes);
             if sops::is_encrypted(&text) {

@@ -21,6 +21,7 @@ mod kustomize;
 mod mirror;
 mod objects;
 pub mod output;
+mod outputs;
 pub mod parallel;
 mod patches;
 mod programs;
@@ -57,6 +58,7 @@ pub use self::grouping::grouped;
 pub use self::helm::{Access, PlainHttp};
 pub use self::kustomize::{FILES as KUSTOMIZATIONS, without_quotes};
 pub use self::objects::{group, text};
+pub use self::outputs::Outputs;
 use self::parallel::lock;
 use self::programs::Programs;
 pub use self::reads::Reads;
@@ -79,6 +81,8 @@ pub struct Options<'a> {
     pub output: Option<&'a Path>,
     /// The copy of a commit in which the sources lie, unless they lie in a working tree.
     pub commit: Option<&'a Commit>,
+    /// What it shares with other builds.
+    pub outputs: Option<&'a Outputs>,
     /// Whether files without any object are no error.
     pub may_be_empty: bool,
     /// How long one call of a program may take.
@@ -122,7 +126,8 @@ pub fn build(sources: &Sources, options: &Options<'_>, access: Access<'_>) -> Bu
         Ok(opened) => opened,
         Err(why) => return BuildResult::failed(why),
     };
-    let context = Context { is_earlier: options.commit.is_some(), ..Context::new(root, &programs, access) };
+    let (is_earlier, outputs) = (options.commit.is_some(), options.outputs);
+    let context = Context { is_earlier, outputs, ..Context::new(root, &programs, access) };
     let top = options.commit.map(Commit::top).or(checkout.as_ref().map(|it| &*it.top));
     let mut finder = Finder::new(&context.root, top);
     let objects = build_all(&context, &mut finder, sources, options, checkout.as_ref());

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use solar_build::{Access, BuildResult, Commit, Options, Sources};
+use solar_build::{Access, BuildResult, Commit, Options, Outputs, Sources};
 use solar_terminal::progress::Progress;
 use tokio_util::sync::CancellationToken;
 
@@ -26,6 +26,8 @@ pub struct Place<'a> {
     pub root: Option<&'a Path>,
     /// See [`Options::commit`].
     pub commit: Option<&'a Commit>,
+    /// See [`Options::outputs`].
+    pub outputs: Option<&'a Outputs>,
     /// See [`Options::namespace`].
     pub namespace: Option<&'a str>,
     /// See [`Options::output`].
@@ -39,7 +41,7 @@ impl Builder<'_> {
     pub fn build(
         &self,
         sources: &Sources,
-        Place { root, commit, namespace, output, may_be_empty }: Place<'_>,
+        Place { root, commit, outputs, namespace, output, may_be_empty }: Place<'_>,
         cancel: &CancellationToken,
     ) -> BuildResult {
         let line = OnceLock::new();
@@ -48,6 +50,7 @@ impl Builder<'_> {
         let options = Options {
             root: root.or(self.root),
             commit,
+            outputs,
             may_be_empty,
             namespace,
             output,

@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use serde_json::Value;
+use solar_core::naming::hash::PayloadHash;
 use solar_input::filters;
 use solar_render::folder::Files;
 use tempfile::TempDir;
@@ -21,6 +22,7 @@ use self::dependency::{Dependency, Remote, Supply};
 pub use self::fetch::{Access, PlainHttp};
 use crate::context::Context;
 use crate::mirror::unwritable;
+use crate::outputs::{Fingerprint, reuse};
 use crate::parallel::lock;
 use crate::root::Entry;
 use crate::unbuilt::{Unbuilt, faults};
@@ -32,7 +34,7 @@ const MAX_FOLDER: u64 = 256 << 20;
 
 /// A packaged chart.
 #[derive(Clone)]
-struct Archive {
+pub(crate) struct Archive {
     /// `NAME-VERSION.tgz`.
     name: String,
     bytes: Arc<[u8]>,
@@ -195,11 +197,12 @@ fn package(
         return Err(errors);
     }
     let output = work.path().join("output");
-    let packaged =
-        helm(context, Command::new("helm").arg("package").arg(&copy).arg("--destination").arg(&output));
-    let archive = packaged
-        .map_err(|cause| cause.map(|why| why.replace(&*copy.to_string_lossy(), &shown)))
-        .and_then(|_| Ok(only_archive(&output)?));
+    let archive =
+        reuse(context.outputs.map(|it| &it.packaged), fingerprint(&copy, &entries, &archives), || {
+            helm(context, Command::new("helm").arg("package").arg(&copy).arg("--destination").arg(&output))
+                .map_err(|cause| cause.map(|why| why.replace(&*copy.to_string_lossy(), &shown)))?;
+            Ok(only_archive(&output)?)
+        });
     let mut errors: Vec<_> = placeholders(&entries, archive.as_ref().ok())
         .iter()
         .map(|why| format!("{shown}/{why}").into())
@@ -210,6 +213,13 @@ fn package(
         Err(why) => errors.push(why.at(&shown)),
     }
     Err(errors)
+}
+
+/// Returns the fingerprint of the `copy` of a chart, which has its `entries`, and these names in `charts/`.
+fn fingerprint(copy: &Path, entries: &[Entry], dependencies: &[String]) -> Option<Fingerprint> {
+    let archives = dependencies.iter().map(|it| Path::new("charts").join(it));
+    let names = entries.iter().map(|it| it.name.clone()).chain(archives).filter(|it| !copy.join(it).is_dir());
+    names.map(|name| fs::read(copy.join(&name)).ok().map(|it| (name, PayloadHash::of_bytes(&it)))).collect()
 }
 
 /// Returns an error for each file of Git LFS or git-crypt that is in the `archive`, or may have kept Helm from writing one.

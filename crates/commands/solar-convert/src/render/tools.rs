@@ -88,6 +88,7 @@ impl Tools<'_> {
             namespace: None,
             output: None,
             commit: None,
+            outputs: None,
             may_be_empty: false,
             timeout: self.rendering.timeout,
             cancel,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use solar_build::{BuildResult, Commit, Object, Sources};
+use solar_build::{BuildResult, Commit, Object, Outputs, Sources};
 use tokio_util::sync::CancellationToken;
 
 use super::backlog::{self, Backlog, History};
@@ -67,13 +67,17 @@ impl States {
             let objects = Sources::list(std::slice::from_ref(path), false).and_then(|it| it.all_objects());
             live.extend(objects.map_err(|why| vec![format!("--targets: {why}")])?);
         }
+        // Most folders are the same in both states.
+        let outputs = Outputs::default();
+        let place = Place { outputs: Some(&outputs), ..Place::default() };
+        let build_commit = |revision: &str, reading| of_commit(request, revision, reading, place, cancel);
         let Earlier { outcome: mut old, mut warnings, mut doubts } = match request.from_git {
-            Some(revision) => of_commit(request, revision, Reading::Strict, cancel)?,
-            None => Earlier { outcome: of_files(request, cancel)?, warnings: Vec::new(), doubts: Vec::new() },
+            Some(revision) => build_commit(revision, Reading::Strict)?,
+            None => of_files(request, place, cancel)?,
         };
         let paths: Vec<_> =
             request.files.iter().filter(|it| request.from_git.is_none() || it.exists()).cloned().collect();
-        let outcome = build(request, &paths, Place::default(), cancel);
+        let outcome = build(request, &paths, place, cancel);
         // Warnings that the earlier state has, too, are not about this change.
         warnings.extend(outcome.warnings.into_iter().filter(|it| !old.warnings.contains(it)));
         warnings.extend(outcome.unfrozen);
@@ -82,9 +86,8 @@ impl States {
         // The change may be the correction. A state that cannot be built was never applied.
         if let (Err(errors), Some(revision)) = (&old.objects, request.from_git) {
             let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}"));
-            let mut tried = parents.map_while(|parent| {
-                Some((of_commit(request, &parent, Reading::Strict, cancel).ok()?, parent))
-            });
+            let mut tried =
+                parents.map_while(|parent| Some((build_commit(&parent, Reading::Strict).ok()?, parent)));
             let sentence =
                 |how: &str| format!("{revision} cannot be built, so this plan {how}: {}", errors[0]);
             if let Some((earlier, parent)) = tried.find(|(it, _)| it.outcome.objects.is_ok()) {
@@ -93,7 +96,7 @@ impl States {
                 old = earlier.outcome;
             } else {
                 // But kubectl and earlier releases apply a repeated key or a number such as 0123, so all recent commits may have one.
-                let earlier = of_commit(request, revision, Reading::AsKubectl, cancel)?;
+                let earlier = build_commit(revision, Reading::AsKubectl)?;
                 if earlier.outcome.objects.is_ok() {
                     warnings.push(sentence(
                         "reads its numbers as kubectl does, and takes the last value of each repeated key",
@@ -119,7 +122,7 @@ impl States {
         let history =
             comparison.filter(|_| !resumed.is_empty()).map_or_else(History::default, |it| it.history());
         let (backlogs, unknown) = backlog::find(resumed, &history, namespace, |commit| {
-            of_commit(request, commit, Reading::Strict, cancel).ok()?.outcome.objects.ok()
+            build_commit(commit, Reading::Strict).ok()?.outcome.objects.ok()
         });
         doubts.extend(backlog::doubt(&unknown));
         Ok(Self { old, new, backlogs, live, warnings, doubts })
@@ -133,12 +136,17 @@ struct Earlier {
     doubts: Vec<String>,
 }
 
-fn of_files(request: &Request<'_>, cancel: &CancellationToken) -> Result<BuildResult, Vec<String>> {
+fn of_files(
+    request: &Request<'_>,
+    place: Place<'_>,
+    cancel: &CancellationToken,
+) -> Result<Earlier, Vec<String>> {
     if let Some(missing) = request.from.iter().find(|it| !it.exists() && !is_standard_input(it)) {
         return Err(vec![format!("--from: {} does not exist", missing.display())]);
     }
     // The earlier state is trusted, and may be a copy outside any checkout, so it has no root.
-    Ok(build(request, request.from, Place { root: Some(Path::new("/")), ..Place::default() }, cancel))
+    let outcome = build(request, request.from, Place { root: Some(Path::new("/")), ..place }, cancel);
+    Ok(Earlier { outcome, warnings: Vec::new(), doubts: Vec::new() })
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -152,6 +160,7 @@ fn of_commit(
     request: &Request<'_>,
     revision: &str,
     reading: Reading,
+    place: Place<'_>,
     cancel: &CancellationToken,
 ) -> Result<Earlier, Vec<String>> {
     let (mut warnings, mut doubts) = (Vec::new(), Vec::new());
@@ -182,7 +191,7 @@ fn of_commit(
         }
         earlier.extend(copy.exists().then_some(copy));
     }
-    let place = Place { root: Some(commit.top()), commit: Some(&commit), ..Place::default() };
+    let place = Place { root: Some(commit.top()), commit: Some(&commit), ..place };
     let built = build(request, &earlier, place, cancel);
     let shorten = |texts: Vec<String>| texts.iter().map(|it| commit.shorten(it)).collect::<Vec<_>>();
     let mut objects = built.objects.map_err(shorten);
