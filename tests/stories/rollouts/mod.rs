@@ -9,6 +9,7 @@ mod predictions;
 mod pushes;
 mod rebuild;
 mod recovery;
+mod requests;
 mod review;
 mod totals;
 mod turns;

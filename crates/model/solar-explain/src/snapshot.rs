@@ -314,7 +314,8 @@ impl Snapshot {
 
     /// Returns the reports of the Targets that are bound to `release`. It asks for the objects that it needs.
     fn reports_for(&self, release: &ObjectName) -> impl Iterator<Item = (&ObjectName, &Observation)> {
-        self.ask(Query::all("ReleaseBinding", Some(release.namespace.clone())));
+        let fields = format!("spec.releaseRef.name={}", release.name);
+        self.ask(Query { fields, ..Query::all("ReleaseBinding", Some(release.namespace.clone())) });
         let bindings = self.cache.release_bindings.by(&IndexKey::Release(release.clone()));
         let targets: BTreeSet<_> = bindings.map(|it| &it.target).collect();
         targets.into_iter().filter_map(|target| {

@@ -371,6 +371,14 @@ fn only_the_targets_of_a_release_count_for_its_unchecked_pods() {
 }
 
 #[test]
+fn the_reports_of_a_release_need_no_bindings_of_other_releases() {
+    let snapshot = Snapshot::default();
+    assert_eq!(snapshot.without_pods_for(&ObjectName::new("fleet", "web")), 0);
+    let wanted: Vec<_> = snapshot.take_wanted().into_iter().map(|it| (it.kind, it.fields)).collect();
+    assert_eq!(wanted, [("ReleaseBinding", "spec.releaseRef.name=web".to_owned())]);
+}
+
+#[test]
 fn what_a_reporter_cannot_check_is_named_for_its_own_release() {
     let mut snapshot = Snapshot::default();
     let bound: api::ReleaseBinding = serde_json::from_value(binding()).unwrap();

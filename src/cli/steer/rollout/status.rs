@@ -32,13 +32,16 @@ const COMPLETE: u8 = 0;
 const HAS_STALLED: u8 = 1;
 const UNFINISHED: u8 = 3;
 
-/// Returns a line about the objects that the reports of the Release leave out, or nothing.
-async fn unchecked(subject: &Subject<'_>) -> String {
+/// Returns a line about the Pods that the reports of the Release leave out, and one about other objects. Each may be empty.
+async fn unchecked(subject: &Subject<'_>) -> (String, String) {
     let unique_name = subject.release.status.as_ref().and_then(|it| it.effective_unique_name.as_deref());
     let source = Source::new(subject.client.clone(), None);
-    let all = source.fetch(|snapshot| snapshot.unchecked_for(&subject.name, unique_name)).await;
+    let name = &subject.name;
+    let (count, all) =
+        source.fetch(|it| (it.without_pods_for(name), it.unchecked_for(name, unique_name))).await;
+    let pods = || format!("\nPods are not checked for {}: run `connect` again", counted(count, "Target"));
     let line = |first| format!("\nNot fully checked on {}, such as {first}", counted(all.len(), "Target"));
-    all.first().map(line).unwrap_or_default()
+    (if count > 0 { pods() } else { String::new() }, all.first().map(line).unwrap_or_default())
 }
 
 /// Prints the progress for at most `timeout`, and returns the exit code. JSON is only printed at the end.
@@ -52,17 +55,6 @@ pub(super) async fn follow(
     let mut remark = clock
         .map(|it| format!("\nThese times follow the {}: {}", it.subject, it.message))
         .unwrap_or_default();
-    if output == Output::Text {
-        let source = Source::new(subject.client.clone(), None);
-        let count = source.fetch(|snapshot| snapshot.without_pods_for(&subject.name)).await;
-        if count > 0 {
-            let _ = write!(
-                remark,
-                "\nPods are not checked for {}: run `connect` again",
-                counted(count, "Target")
-            );
-        }
-    }
     loop {
         let terminal = Terminal::of_stdout();
         let is_over = timeout.is_some_and(|timeout| began.elapsed() >= timeout);
@@ -79,9 +71,15 @@ pub(super) async fn follow(
         let code = subject.condition().and_then(|it| ending(it.status == "True", &it.reason, hold));
         let lacks_version = subject.condition().is_some() && subject.lacks_version().await;
         let code = code.or(lacks_version.then_some(HAS_STALLED)).or(is_over.then_some(UNFINISHED));
+        // The reports are large, so one read serves a command that ends with its first text.
+        let is_first_text = output == Output::Text && shown.is_empty();
+        let (pods, line) =
+            if is_first_text || code.is_some() { unchecked(&subject).await } else { Default::default() };
+        if is_first_text {
+            remark += &pods;
+        }
+        // Only the reports of the new revision know its rules.
         if code.is_some() {
-            // Only the reports of the new revision know its rules.
-            let line = unchecked(&subject).await;
             if output == Output::Json && !line.is_empty() {
                 solar_terminal::warn(line.trim_start());
             }
