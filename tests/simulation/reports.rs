@@ -23,6 +23,8 @@ enum Mood {
     /// It reports, but installs nothing.
     Lagging,
     Failing,
+    /// It installs, but the first entry of its report is invalid.
+    Garbled,
     /// It installs, but does not report.
     Silent,
     /// Its clock is wrong by so many seconds.
@@ -137,7 +139,7 @@ impl Reporters {
         let target = self.rng.choice(targets)?;
         let moods = [
             Mood::Fine,
-            Mood::Fine,
+            Mood::Garbled,
             Mood::Lagging,
             Mood::Failing,
             Mood::Silent,
@@ -227,9 +229,13 @@ impl Edge {
             self.cluster.install(url, charts);
         }
         self.given = Some(digest.clone());
-        if self.mood != Mood::Failing && self.runs_all() || self.cluster.model().releases().next().is_none() {
+        if self.can_succeed() || self.cluster.model().releases().next().is_none() {
             self.has_run.insert(digest);
         }
+    }
+
+    fn can_succeed(&self) -> bool {
+        !matches!(self.mood, Mood::Failing | Mood::Garbled) && self.runs_all()
     }
 
     fn runs_all(&self) -> bool {
@@ -240,14 +246,17 @@ impl Edge {
     fn report(&mut self, world: &World, target: &Value) {
         let target_uid = target["metadata"]["uid"].as_str().map(Into::into);
         let agent_key = self.key.clone();
-        let report =
+        let mut report =
             TargetReportSpec { target_uid, agent_key, ..self.cluster.report(self.mood == Mood::Failing) };
+        if let Some(entry) = report.releases.first_mut().filter(|_| self.mood == Mood::Garbled) {
+            entry.app_version = Some("1".repeat(300));
+        }
         let now = Timestamp::from_second(world.now().as_second()).unwrap();
         let is_due = self.last.as_ref().is_none_or(|(last, at)| *last != report || *at + HEARTBEAT <= now);
         if self.mood == Mood::Silent || !is_due {
             return;
         }
-        if self.mood != Mood::Failing && self.runs_all() {
+        if self.can_succeed() {
             self.has_run.extend(self.given.clone());
         }
         let skew = if let Mood::Skewed(seconds) = self.mood { seconds } else { 0 };

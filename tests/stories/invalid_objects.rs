@@ -289,6 +289,33 @@ fn an_object_with_an_unknown_value_or_missing_field_gets_a_warning_and_affects_n
 }
 
 #[test]
+fn a_task_whose_entry_was_renamed_has_no_effect_even_after_a_restart() {
+    on_paused_time(|| async {
+        let mut sim = without_schema(&["RenderTask"]);
+        install_platform(&sim);
+        install_target(&sim, "one", "charts");
+        sim.until("the Target is ready", |sim| is_ready(sim, "one")).await;
+        let task = sim.server.objects("RenderTask").find(|it| it["spec"]["type"] == "bootstrap").unwrap();
+        let name = task["metadata"]["name"].as_str().unwrap();
+        let (key, entry) = task["spec"]["bootstrap"]["input"]["releases"].as_object().unwrap().iter().next().unwrap();
+        let input = json!({ "releases": { key: null, "other": entry } });
+        let tags = sim.tags();
+        sim.patch("rendertasks", "fleet", name, json!({ "spec": { "bootstrap": { "input": input } } })).await;
+        pass(WHILE).await;
+        let (_, reason, message) = sim.condition("RenderTask", "fleet", name, "Ready").unwrap();
+        assert!(reason == "Unreadable" && message.contains("its releases were edited"), "{reason}: {message}");
+        assert_eq!(sim.tags(), tags);
+
+        kill_and_start(&mut sim, "controller", "next", options());
+        assert_other_target_is_not_affected(&sim, "after a restart").await;
+        let tasks = sim.server.objects("RenderTask").filter(|it| it["metadata"]["name"] != name);
+        let inputs: Vec<_> = tasks.filter_map(|it| it.pointer("/spec/bootstrap/input").cloned()).collect();
+        let is_unharmed = |it: &Value| it["releases"][key].is_object() && it["removed"].is_null();
+        assert!(!inputs.is_empty() && inputs.iter().all(is_unharmed), "{inputs:?}");
+    });
+}
+
+#[test]
 fn an_unreadable_render_binding_protects_its_artifact_and_blocks_nothing_else() {
     on_paused_time(|| async {
         let mut sim = without_schema(&["RenderBinding"]);

@@ -413,12 +413,35 @@ fn the_report_of_a_missing_or_an_earlier_target_does_not_count() {
 }
 
 #[test]
+fn an_invalid_entry_is_named_is_no_success_and_keeps_the_charts() {
+    on_paused_time(|| async {
+        let (sim, first) = up_to_date().await;
+        let tags = sim.tags();
+        change(&sim, 2).await;
+        let good = install(&sim, "one");
+        for mut report in [first, good.clone()] {
+            report.releases[0].app_version = Some("x".repeat(1 << 19));
+            send(&sim, "one", &report).await;
+            pass(Duration::from_mins(5)).await;
+            assert_eq!([state(&sim), problem(&sim, "one")], ["False Failed", "InvalidEntry"]);
+            let fault = "spec.releases[0].appVersion must have at most 253 characters";
+            assert_eq!(
+                message(&sim),
+                format!("Release fleet/web is not reported correctly by the agent on the cluster: {fault}")
+            );
+            assert!(sim.condition("TargetReport", "fleet", "one", "Problem").unwrap().2.contains(fault));
+            assert_eq!(counts(&sim)[0], 0);
+            assert!(tags.iter().all(|tag| sim.tags().contains(tag)), "{:?}", sim.tags());
+        }
+        send(&sim, "one", &good).await;
+        assert_eq!([state(&sim), problem(&sim, "one")], ["True UpToDate", ""]);
+    });
+}
+
+#[test]
 fn oversized_reports_are_refused_and_foreign_text_is_escaped() {
     on_paused_time(|| async {
         let (sim, report) = up_to_date().await;
-        let refused =
-            try_send(&sim, "one", &failing(report.clone(), &"x".repeat(1 << 20)), 0).await.unwrap_err();
-        assert!(refused.contains("spec.releases[0].message"), "{refused:.300}");
         let many = TargetReportSpec { releases: vec![ReportedChart::default(); 2_001], ..report.clone() };
         assert!(try_send(&sim, "one", &many, 0).await.unwrap_err().contains("spec.releases"));
         assert_eq!(state(&sim), "True UpToDate");

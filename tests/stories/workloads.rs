@@ -481,10 +481,10 @@ fn pull_settings_of_a_registry_reach_both_charts_and_touch_no_workload() {
 }
 
 #[test]
-fn an_outdated_crd_is_reported_instead_of_dropping_the_identities() {
+fn an_outdated_crd_is_reported_instead_of_dropping_fields_of_a_task() {
     story(|mut edge| async move {
         let crd = solar_api::crds().into_iter().find(|crd| crd.spec.names.kind == "RenderTask").unwrap();
-        let outdated = serde_json::to_string(&crd).unwrap().replace("\"identity\"", "\"other\"");
+        let outdated = serde_json::to_string(&crd).unwrap().replace("\"releasesHash\"", "\"other\"");
         edge.sim.server.apply_crd(serde_json::from_str::<Value>(&outdated).unwrap()).unwrap();
         edge.edit("web", json!({ "values": { "more": 1 } })).await;
         assert_eq!(edge.follow().await, NOTHING);

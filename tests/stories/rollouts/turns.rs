@@ -309,6 +309,7 @@ fn a_record_that_cannot_be_read_holds_the_workload_until_its_next_batch() {
         let name = format!("render-tgt-r-1-{}", versions(&sim)[1]);
         let mut task = sim.server.get_object("RenderTask", "fleet", &name).unwrap();
         task["spec"]["bootstrap"]["input"]["releases"]["web"]["overrides"] = json!([5]);
+        task["spec"]["bootstrap"]["input"].as_object_mut().unwrap().remove("releasesHash");
         task["metadata"].as_object_mut().unwrap().remove("resourceVersion");
         sim.server.install(task).unwrap();
         restart(&mut sim, "second", "third");

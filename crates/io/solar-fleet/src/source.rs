@@ -76,6 +76,12 @@ impl Source {
         join_all(queries.iter().map(|query| self.read(query, std::slice::from_ref(query), &each))).await;
     }
 
+    /// Lists the objects of `kind` that the selector `fields` selects, for a reader who asks about no others.
+    pub async fn list_part(&self, kind: &'static str, fields: String) {
+        let all = Query::all(kind, self.snapshot().namespace.clone());
+        self.read(&Query { fields, ..all.clone() }, &[all], &|_, _| ()).await;
+    }
+
     /// Returns the answer to `ask` from objects that are read anew. `ask` is repeated until it wants no further objects.
     pub async fn fetch<T>(&self, ask: impl Fn(&Snapshot) -> T) -> T {
         let fresh = Self::new(self.client.clone(), None);

@@ -152,7 +152,7 @@ pub struct HelmResource {
 }
 
 /// Selects the resource that is installed.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Entrypoint {
     /// Key in `resources`.
@@ -164,7 +164,7 @@ pub struct Entrypoint {
 }
 
 /// The tool that installs an entrypoint resource.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum EntrypointType {
     /// A Helm chart.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use futures::future::join_all;
 use jiff::Timestamp;
 use kube::Client;
 use serde::Serialize;
@@ -18,6 +19,8 @@ use super::releases::{Line, color, review};
 
 /// The most objects that are named in front of a message.
 const NAMED: usize = 3;
+/// The kinds that the argument can name.
+const NAMEABLE: [&str; 2] = ["Release", "Target"];
 
 /// One Release on one Target, in JSON.
 #[derive(Serialize)]
@@ -40,20 +43,32 @@ pub(super) async fn show(
     now: Timestamp,
 ) -> Result<String, String> {
     let mut source = Source::new(client.clone(), namespace);
-    source.list(DELIVERIES, |_, _| ()).await;
+    source.list(&NAMEABLE, |_, _| ()).await;
     let is_forbidden = matches!(source.snapshot().listing("Release"), Some(Err(Gap::Forbidden(_))));
     // A team may only read its own namespace.
     if let Some(own) = name.rsplit('/').nth(1).filter(|_| is_forbidden && namespace.is_none()) {
         source = Source::new(client.clone(), Some(own));
-        source.list(DELIVERIES, |_, _| ()).await;
+        source.list(&NAMEABLE, |_, _| ()).await;
     }
     if let Some(Err(gap)) = source.snapshot().listing("Release") {
         return Err(super::refused(gap, "Release", namespace, url));
     }
+    let object = names::release_or_target(&source.snapshot().cache, name)?;
+    let others = DELIVERIES.iter().filter(|kind| !NAMEABLE.contains(kind));
+    join_all(others.map(|kind| source.list_part(kind, selector(kind, &object)))).await;
     source.check(now).await;
-    let snapshot = source.into_snapshot();
-    let object = names::release_or_target(&snapshot.cache, name)?;
-    Ok(print(&snapshot, &object, output, Terminal::of_stdout(), now))
+    Ok(print(&source.into_snapshot(), &object, output, Terminal::of_stdout(), now))
+}
+
+/// Returns the field selector for the objects of `kind` that the output for `object` needs.
+fn selector(kind: &str, object: &Object) -> String {
+    let field = match (object.kind, kind) {
+        ("Target", "ReleaseBinding") => "spec.targetRef.name",
+        ("Target", "RenderBinding" | "RenderTask") => "spec.ownerName",
+        ("Target", "TargetReport") => "metadata.name",
+        _ => return String::new(),
+    };
+    format!("{field}={}", object.name.name)
 }
 
 /// Returns the cells of `object` by the name of their Target or their Release.
@@ -156,6 +171,18 @@ fn notes<'a>(messages: impl Iterator<Item = (&'a ObjectName, String)>) -> String
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_target_narrows_the_lists_of_the_numerous_kinds() {
+        let name = ObjectName::new("fleet", "edge");
+        let narrowed = |of| {
+            let all = DELIVERIES.iter().map(|kind| selector(kind, &Object::new(of, &name)));
+            all.filter(|it| !it.is_empty()).collect::<Vec<_>>()
+        };
+        let fields = ["spec.targetRef.name", "spec.ownerName", "spec.ownerName", "metadata.name"];
+        assert_eq!(narrowed("Target"), fields.map(|field| format!("{field}=edge")));
+        assert!(narrowed("Release").is_empty());
+    }
 
     #[test]
     fn a_message_that_objects_share_is_printed_once() {

@@ -274,7 +274,7 @@ fn bootstrap_input() -> Value {
     let record = json!({
         "writer": "b", "registryUid": "r", "replaced": ["a"], "hadReported": true, "agentKey": "key", "login": "sealed", "revokedAt": "2026-01-02T03:04:05Z",
     });
-    json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"], "record": record } })
+    json!({ "chart": chart(), "input": { "releases": { "web": release }, "releasesHash": "0a", "userdata": any(), "removed": removed, "held": ["shop"], "record": record } })
 }
 
 fn cause() -> Value {

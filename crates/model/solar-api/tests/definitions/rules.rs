@@ -419,9 +419,8 @@ fn a_render_task_has_exactly_the_input_that_its_type_names(server: ServerKind) {
         let fault = "spec.bootstrap.input.releases: Too many: 5001: must have at most 5000 items";
         assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
         let without = with(bootstrap, "/bootstrap/input/releases/web/digest", &Value::Null);
-        let said = api.create(plural, &object("RenderTask", "bad", &without)).await.unwrap_err();
-        let fault = "spec.bootstrap.input.releases.web.digest: Required value";
-        assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
+        let stored = api.create(plural, &object("RenderTask", "opaque", &without)).await.unwrap();
+        assert_eq!(stored["spec"].pointer(pointer), without.pointer(pointer), "only the controller checks entries");
     });
 }
 

@@ -4,7 +4,6 @@
 //! text identifies the content, so that comparing or naming a chart needs no payload.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use serde_json::{Value, json};
 use solar_api as api;
@@ -13,7 +12,7 @@ use crate::access::hostname;
 use crate::access::pull_access::PullAccess;
 use crate::charts::layout;
 use crate::naming::hash::{ContentHash, PayloadHash};
-use crate::store::memo::{LARGEST_INPUT, Memo};
+use crate::store::memo::Memo;
 
 /// Version of the templates and of all other code that turns an input into the bytes of a chart.
 ///
@@ -22,7 +21,7 @@ use crate::store::memo::{LARGEST_INPUT, Memo};
 pub const TEMPLATE_VERSION: u32 = 9;
 
 /// The input of a release chart, without the chart's version.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ReleaseContent<'a> {
     /// The name in Chart.yaml. Targets may have inherited different ones for the same Release.
     pub chart: &'a str,
@@ -42,52 +41,11 @@ pub struct ReleaseContent<'a> {
     pub pull_secrets: &'a BTreeMap<Box<str>, Option<PullAccess>>,
 }
 
-/// A [`ReleaseContent`] that owns its fields.
-struct KeptContent {
-    names: [String; 3],
-    hashes: [PayloadHash; 2],
-    entrypoint: api::Entrypoint,
-    settings: Option<PayloadHash>,
-    pull_secrets: BTreeMap<Box<str>, Option<PullAccess>>,
-}
-
-impl KeptContent {
-    /// The hash of a chart that pulls from more repositories is not remembered.
-    const MOST_ADDRESSES: usize = 16;
-
-    fn of(content: &ReleaseContent<'_>) -> Option<Self> {
-        (content.pull_secrets.len() <= Self::MOST_ADDRESSES).then(|| Self {
-            names: [content.chart, content.component, content.target_namespace].map(str::to_owned),
-            hashes: [content.resources, content.values],
-            entrypoint: content.entrypoint.clone(),
-            settings: content.settings,
-            pull_secrets: content.pull_secrets.clone(),
-        })
-    }
-
-    fn content(&self) -> ReleaseContent<'_> {
-        let Self { names: [chart, component, target_namespace], entrypoint, pull_secrets, .. } = self;
-        let ([resources, values], settings) = (self.hashes, self.settings);
-        ReleaseContent {
-            chart,
-            component,
-            resources,
-            entrypoint,
-            values,
-            target_namespace,
-            settings,
-            pull_secrets,
-        }
-    }
-}
-
 impl ReleaseContent<'_> {
     /// Returns the content hash. It equals that of [`of_release`] for the configuration made from this input.
     pub fn hash(&self) -> PayloadHash {
-        static HASHES: Memo<KeptContent, PayloadHash> = Memo::new();
-        let compute = || self.hash_for(TEMPLATE_VERSION);
-        let hint = (self.chart, self.resources, self.values, self.settings);
-        HASHES.of_borrowed(hint, |known| known.content() == *self, compute, |_| KeptContent::of(self))
+        static HASHES: Memo<PayloadHash> = Memo::new();
+        HASHES.of(self, || self.hash_for(TEMPLATE_VERSION))
     }
 
     /// Returns the content hash for the version `template` of the templates. After a restore or a rebuild, a Target recognizes its
@@ -202,7 +160,7 @@ pub fn bootstrap_input(
     lines.text("bootstrap", &TEMPLATE_VERSION.to_string());
     lines.text("chart", &quoted(chart));
     for (name, release) in releases {
-        lines.text("release", &describe_entry(name, release).line);
+        lines.text("release", &entry_line(name, release));
     }
     for record in removed {
         let api::RemovalRecord {
@@ -233,32 +191,14 @@ pub fn bootstrap_input(
     lines.hash()
 }
 
-/// An entry of a bootstrap chart as text.
-#[derive(PartialEq)]
-pub(crate) struct EntryTexts {
-    /// The entry as JSON.
-    pub(crate) json: String,
-    /// Its unique name and its hash.
-    line: String,
-}
-
-/// Returns the texts for the `entry` with the unique name `name`.
-pub(crate) fn describe_entry(name: &str, entry: &api::BootstrapRelease) -> Arc<EntryTexts> {
-    static TEXTS: Memo<(String, api::BootstrapRelease), Arc<EntryTexts>> = Memo::new();
-    let compute = || {
+/// Returns the unique name and the hash of an entry of a bootstrap chart.
+fn entry_line(name: &str, entry: &api::BootstrapRelease) -> String {
+    static LINES: Memo<String> = Memo::new();
+    LINES.of((name, serde_json::to_vec(entry).unwrap_or_default()), || {
         // These follow from the digest. While a chart that was begun is finished, they already describe the next one.
         let hashed = api::BootstrapRelease { version_hash: None, settings_hash: None, ..entry.clone() };
-        Arc::new(EntryTexts {
-            json: serde_json::to_string(entry).unwrap_or_default(),
-            line: format!("{} {}", quoted(name), PayloadHash::of(&hashed).to_hex()),
-        })
-    };
-    TEXTS.of_borrowed(
-        (name, &entry.digest),
-        |known| known.0 == name && known.1 == *entry,
-        compute,
-        |texts| (texts.json.len() <= LARGEST_INPUT).then(|| (name.to_owned(), entry.clone())),
-    )
+        format!("{} {}", quoted(name), PayloadHash::of(&hashed).to_hex())
+    })
 }
 
 /// Returns the content hash of a task's chart. The chart's version is not part of it.

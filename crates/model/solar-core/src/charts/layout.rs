@@ -162,6 +162,5 @@ pub fn chart_url(host: &str, repository: &str, tag: &str) -> String {
 
 /// Parses a number as tags contain it: without a sign or a leading zero.
 fn parse_number(text: &str) -> Option<i64> {
-    let number: i64 = text.parse().ok()?;
-    (number >= 0 && number.to_string() == text).then_some(number)
+    text.parse().ok().filter(|_| text == "0" || !text.starts_with(['0', '+', '-']))
 }

@@ -40,23 +40,23 @@ pub struct Content {
 }
 
 /// All that the hash of a [`Content`] with its version depends on.
-#[derive(Clone, PartialEq)]
-struct Hashed {
-    component_version: String,
-    target_namespace: Box<str>,
+#[derive(Hash)]
+struct Hashed<'a> {
+    component_version: &'a ObjectName,
+    target_namespace: &'a str,
     values: PayloadHash,
     per_cluster: Option<PayloadHash>,
-    component: Box<str>,
+    component: &'a str,
     resources: PayloadHash,
-    entrypoint: Entrypoint,
+    entrypoint: &'a Entrypoint,
     settings: Option<PayloadHash>,
     has_chart: bool,
 }
 
-impl Hashed {
+impl Hashed<'_> {
     fn hash(&self) -> PayloadHash {
         let mut parts = vec![
-            json!(self.component_version),
+            json!(self.component_version.to_string()),
             json!(self.target_namespace),
             json!(self.values.to_hex()),
             json!(self.per_cluster.map(PayloadHash::to_hex)),
@@ -133,7 +133,7 @@ impl Content {
 
     /// Returns the hash with which the [id](Self::id) begins. An author could find two contents with one id, but not with one hash.
     pub fn hash(&self, version: &CachedComponentVersion) -> PayloadHash {
-        static HASHES: Memo<Hashed, PayloadHash> = Memo::new();
+        static HASHES: Memo<PayloadHash> = Memo::new();
         let Self {
             component_version,
             has_chart,
@@ -147,18 +147,17 @@ impl Content {
             memory: _,
         } = self;
         let hashed = Hashed {
-            component_version: component_version.to_string(),
-            target_namespace: target_namespace.clone(),
+            component_version,
+            target_namespace,
             values: *values,
             per_cluster: per_cluster.as_ref().map(|it| it.hash),
-            component: (*version.component.name).into(),
+            component: &version.component.name,
             resources: version.resources,
-            entrypoint: version.entrypoint.clone(),
+            entrypoint: &version.entrypoint,
             settings: settings.as_ref().map(|it| it.hash),
             has_chart: *has_chart,
         };
-        let hint = (&hashed.component_version, values, hashed.per_cluster, hashed.settings, target_namespace);
-        HASHES.of_borrowed(hint, |known| *known == hashed, || hashed.hash(), |_| Some(hashed.clone()))
+        HASHES.of(&hashed, || hashed.hash())
     }
 
     /// Returns the content with `version` as an object that shows their differences. The values are left out, because they

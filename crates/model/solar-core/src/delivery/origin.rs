@@ -35,10 +35,10 @@ impl Origins<'_> {
         let digest = chart.subject()?.to_hex();
         let tasks = self.cache.render_tasks.by(&IndexKey::Owner(self.target.clone()));
         let given = tasks.filter_map(|task| {
-            let entry = task.installs.iter().find(|it| it.name == chart.name && it.has_digest(&digest))?;
+            let entry = task.installs.iter().find(|it| it.name == chart.name && it.digest.ends_with(&digest))?;
             Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, entry.revision.as_deref()?.clone()))
         });
-        let replaced = self.cache.targets.get(self.target)?.status.get().replaced;
+        let replaced = &self.cache.targets.get(self.target)?.replaced;
         let replaced = replaced.iter().filter(|it| it.digest.ends_with(&digest));
         let all = given.chain(replaced.map(|it| (it.version, rollout::target_name(&it.revision, ""))));
         let reported = self.report.version;

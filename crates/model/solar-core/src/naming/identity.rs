@@ -38,7 +38,7 @@ pub struct Identity<'a> {
 }
 
 /// The part of an [`Identity`] that the release chart contains.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Workload<'a> {
     /// The last part in the name of the workload's HelmRelease.
     pub component: &'a str,

@@ -1,5 +1,6 @@
 //! Names of objects, and the metadata that decisions need.
 
+use std::cmp::Ordering;
 use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ const MAX_NAME: usize = 253;
 /// Namespace and name of an object.
 ///
 /// A clone costs little, and a value takes one pointer. The order is by namespace, then by name.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub struct ObjectName(pub(crate) Arc<NameParts>);
 
 /// The parts of an [`ObjectName`].
@@ -23,6 +24,20 @@ pub struct NameParts {
     pub namespace: Arc<str>,
     /// Name; never empty for an object that exists.
     pub name: Arc<str>,
+}
+
+impl Ord for ObjectName {
+    fn cmp(&self, other: &Self) -> Ordering {
+        // Most names share their namespace, whose text then need not be read.
+        let is_shared = Arc::ptr_eq(&self.namespace, &other.namespace);
+        if is_shared { self.name.cmp(&other.name) } else { NameParts::cmp(self, other) }
+    }
+}
+
+impl PartialOrd for ObjectName {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
 }
 
 impl Deref for ObjectName {

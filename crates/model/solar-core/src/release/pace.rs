@@ -8,6 +8,7 @@ use solar_api::conditions::{installed, rolled_out, summary};
 use solar_api::{ReleaseStatus, RolloutPhase};
 
 use super::Plan;
+use crate::delivery::result::DeliveryResult::{self, NotConfirmed, Waiting};
 use crate::time::moment::Moment;
 
 /// The time between two turns.
@@ -69,33 +70,37 @@ fn only_counts(stored: &ReleaseStatus, new: &ReleaseStatus) -> bool {
     new.rollout.as_ref().is_none_or(|it| it.phase != RolloutPhase::Staged) && outline(stored) == outline(new)
 }
 
-/// Returns `status` with "none" or "some" in place of each count, and without the texts that repeat them. The numbers of failed and
-/// silent Targets stay.
+/// Returns `status` without the progress of its Targets, apart from whether it is complete. While batches of Targets follow each
+/// other, any count of that progress can pass zero again and again. Of a trouble, "none" or "some" stays, and the numbers of failed
+/// and silent Targets do.
 fn outline(status: &ReleaseStatus) -> ReleaseStatus {
     let (mut status, mut counts) = (status.clone(), Vec::new());
+    status.conditions.retain(|it| it.type_ != installed::TYPE);
     for condition in &mut status.conditions {
-        if [installed::TYPE, rolled_out::TYPE, summary::READY, summary::RECONCILING]
-            .contains(&&*condition.type_)
-        {
+        if [rolled_out::TYPE, summary::READY, summary::RECONCILING].contains(&&*condition.type_) {
             condition.message.clear();
         }
     }
+    let is_complete = status.delivery.as_ref().is_none_or(|it| it.groups.is_empty())
+        && status.targets.is_none_or(|it| it.installing + it.unknown == 0);
     if let Some(it) = &mut status.targets {
-        counts.extend([&mut it.installed, &mut it.installing, &mut it.unknown]);
+        (it.installed, it.installing, it.unknown) = (is_complete.into(), 0, 0);
     }
     if let Some(delivery) = &mut status.delivery {
         delivery.inputs.clear();
-        counts.push(&mut delivery.installed);
+        delivery.installed = is_complete.into();
+        delivery.groups.retain(|it| !matches!(DeliveryResult::of_group(it), Waiting | NotConfirmed));
         for group in &mut delivery.groups {
             group.targets.clear();
             counts.push(&mut group.count);
         }
     }
     if let Some(summary) = &mut status.summary {
-        summary.progress = None;
+        (summary.progress, summary.state) = (None, None);
         summary.not_current.clear();
         if let Some(it) = &mut summary.workloads {
-            counts.extend([&mut it.current, &mut it.updating, &mut it.behind, &mut it.not_confirmed]);
+            (it.current, it.updating, it.not_confirmed) = (0, 0, 0);
+            counts.push(&mut it.behind);
         }
     }
     if let Some(rollout) = &mut status.rollout {
@@ -130,7 +135,8 @@ mod tests {
             "observedGeneration": 1,
             "conditions": [condition("Installed"), condition("Deliverable")],
             "targets": { "installed": 2, "installing": 7, "failed": 1, "unknown": 0 },
-            "summary": { "progress": "2/10", "workloads": workloads },
+            "delivery": { "revision": "a", "inputs": "", "installed": 2, "groups": [{ "result": "Waiting", "message": "a", "count": 7, "targets": [] }] },
+            "summary": { "state": "Updating", "progress": "2/10", "workloads": workloads },
             "rollout": { "phase": "AtOnce", "revision": "a", "stable": "a", "revisions": [{ "revision": "a", "targets": 10, "pending": 7 }] },
         });
         for (path, value) in changes {
@@ -147,12 +153,18 @@ mod tests {
             ("/summary/workloads/updating", json!(1), true),
             ("/conditions/0/message", json!("b"), true),
             ("/rollout/revisions/0/pending", json!(3), true),
-            ("/summary/workloads/updating", json!(0), false),
+            ("/summary/workloads/updating", json!(0), true),
+            ("/summary/workloads/notConfirmed", json!(3), true),
+            ("/summary/state", json!("NotConfirmed"), true),
+            ("/targets/unknown", json!(3), true),
+            ("/delivery/groups/0/result", json!("NotConfirmed"), true),
+            ("/delivery/groups/0/result", json!("Blocked"), false),
             ("/summary/workloads/behind", json!(1), false),
             ("/summary/workloads/failed", json!(2), false),
             ("/summary/workloads/silent", json!(1), false),
-            ("/targets/installing", json!(0), false),
-            ("/conditions/0/reason", json!("B"), false),
+            ("/targets/installing", json!(0), true),
+            ("/conditions/0/reason", json!("B"), true),
+            ("/conditions/1/reason", json!("B"), false),
             ("/conditions/1/message", json!("b"), false),
             ("/observedGeneration", json!(2), false),
             ("/rollout/revision", json!("b"), false),
@@ -164,6 +176,8 @@ mod tests {
                 "{path}: {value}"
             );
         }
+        let complete = status(&[("/targets/installing", json!(0)), ("/delivery/groups", json!([]))]);
+        assert!(!only_counts(&status(&[]), &complete) && !only_counts(&complete, &status(&[])));
         let staged =
             |count: i32| status(&[("/rollout/phase", json!("Staged")), ("/targets/installed", json!(count))]);
         assert!(!only_counts(&staged(2), &staged(5)));

@@ -44,6 +44,8 @@ pub struct CachedRenderArtifact {
     pub mark: Option<Box<Mark>>,
     /// Status as stored.
     pub status: Packed<api::RenderArtifactStatus>,
+    /// `status.digest`, which each decision of a Target reads.
+    pub digest: Option<Box<str>>,
 }
 
 impl CachedRenderArtifact {
@@ -179,6 +181,7 @@ impl From<&api::RenderArtifact> for CachedRenderArtifact {
             writer: annotation(&artifact.metadata, api::names::WRITER_ANNOTATION).map(Into::into),
             mark: annotation(&artifact.metadata, api::names::REPLACED_ANNOTATION)
                 .map(|it| Box::new(Mark::parse(&it))),
+            digest: artifact.status.as_ref().and_then(|it| it.digest.as_deref()).map(Into::into),
             status: artifact.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }

@@ -2,8 +2,10 @@
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
+use solar_api::conditions::render_task::{JOB_FAILED, JOB_SUCCEEDED};
 
 use super::entry::{self, InstalledRelease, RemovedRelease};
 use crate::access::pull_access::PullAccess;
@@ -13,6 +15,7 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::identity::{self, Workload};
 use crate::naming::names;
 use crate::naming::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
+use crate::reporting::condition;
 use crate::store::actor::ActorKind;
 use crate::store::footprint;
 use crate::store::interner::Interner;
@@ -79,6 +82,10 @@ pub struct CachedRenderTask {
     was_interrupted: bool,
     /// The memory that it takes to render it.
     pub memory: usize,
+    /// `status.digest`, if the task has succeeded. Each decision of its Target reads this and the next field.
+    pub pushed_digest: Option<Arc<str>>,
+    /// When the condition `JobSucceeded` has last changed.
+    pub pushed_at: Option<Timestamp>,
     /// Status as stored.
     pub status: Packed<api::RenderTaskStatus>,
 }
@@ -91,7 +98,6 @@ impl CachedRenderTask {
 
     /// Returns whether its render may have ended an earlier process.
     pub fn is_suspect(&self) -> bool {
-        use api::conditions::render_task::{JOB_FAILED, JOB_SUCCEEDED};
         let has_result =
             || self.conditions().iter().any(|it| [JOB_SUCCEEDED, JOB_FAILED].contains(&&*it.type_));
         self.was_interrupted || !self.seen_created && !has_result()
@@ -150,7 +156,12 @@ impl From<&api::RenderTask> for CachedRenderTask {
         let resources = spec.release.iter().map(|release| &release.input.resources);
         let secrets = resources.flat_map(content::secrets_of);
         let render_request = annotation(&task.metadata, api::names::RENDER_REQUEST_ANNOTATION);
+        let conditions = task.status.as_ref().map_or(&[][..], |it| &it.conditions);
+        let digest = task.status.as_ref().and_then(|it| it.digest.as_deref());
+        let digest = digest.filter(|it| !it.is_empty() && condition::is_true(conditions, JOB_SUCCEEDED));
         Self {
+            pushed_digest: digest.map(Into::into),
+            pushed_at: condition::find(conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0),
             controller,
             owner_kind: spec.owner_kind.as_str().into(),
             owner: ObjectName::new(spec.owner_namespace.as_str(), spec.owner_name.as_str()),
@@ -206,7 +217,7 @@ impl CachedObject for CachedRenderTask {
         self.installs.iter_mut().for_each(|release| release.share(with));
         let records = self.bootstrap.as_mut().and_then(|bootstrap| Arc::get_mut(&mut bootstrap.removed));
         records.into_iter().flatten().for_each(|record| record.share(with));
-        self.workload.iter_mut().for_each(|workload| with.text(workload));
+        self.workload.iter_mut().chain(&mut self.pushed_digest).for_each(|text| with.text(text));
         with.pull_secrets(&mut self.pull_secrets);
         if self.type_ == api::RenderTaskType::Release {
             // The tasks for a shared chart have equal statuses if they finish in the same second.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{self as api, JsonObject};
 
-use crate::charts::{content, layout, values};
+use crate::charts::{layout, values};
 use crate::naming::hash::{ContentHash, PayloadHash};
 use crate::naming::identity::{Identity, Workload};
 use crate::naming::object::ObjectName;
@@ -60,6 +60,9 @@ pub struct InstalledRelease {
     pub name: Arc<str>,
     /// Its [chart path](layout).
     pub repository: Arc<str>,
+    release: ObjectName,
+    /// The digest of its release chart.
+    pub digest: Arc<str>,
     /// Its [`Identity`] as text.
     pub identity: Arc<str>,
     /// The tag of its chart, if the identity lacks the part that this chart contains.
@@ -103,6 +106,8 @@ impl InstalledRelease {
         Self {
             name: name.into(),
             repository: repository.into(),
+            release: layout::parse_release_repository(repository).unwrap_or_else(|| ObjectName::new("", name)),
+            digest: release.digest.as_str().into(),
             identity: identity.to_string().into(),
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
             revision: revision.map(|(namespace, name)| Arc::new(ObjectName::new(namespace, name))),
@@ -115,7 +120,7 @@ impl InstalledRelease {
                 && release.target_values.as_ref().is_some_and(values::reads_userdata),
             taken: None,
             chart: release.chart.as_deref().map(Into::into),
-            entry: content::describe_entry(name, release).json.as_str().into(),
+            entry: serde_json::to_string(release).unwrap_or_default().into(),
         }
     }
 
@@ -131,8 +136,7 @@ impl InstalledRelease {
 
     /// Returns its Release. If the chart path has a shortened name, so has the result.
     pub fn release(&self) -> ObjectName {
-        layout::parse_release_repository(&self.repository)
-            .unwrap_or_else(|| ObjectName::new("", self.name.clone()))
+        self.release.clone()
     }
 
     /// Returns its entry in the chart.
@@ -144,9 +148,9 @@ impl InstalledRelease {
         }
     }
 
-    /// Returns whether its release chart has the digest with these hexadecimal digits.
-    pub(crate) fn has_digest(&self, hex: &str) -> bool {
-        self.entry.contains(hex)
+    /// Returns `overrides` of its entry. Most entries need not be parsed for that.
+    pub(crate) fn overrides(&self) -> Option<Vec<i32>> {
+        self.entry.contains("\"overrides\"").then(|| self.entry().overrides)?
     }
 
     /// Returns the name and the version of its chart, if its Release chooses versions.
@@ -252,9 +256,10 @@ impl InstalledRelease {
     }
 
     pub(super) fn share(&mut self, with: &mut Interner) {
-        for text in [&mut self.name, &mut self.repository, &mut self.identity, &mut self.entry] {
+        for text in [&mut self.name, &mut self.repository, &mut self.digest, &mut self.identity, &mut self.entry] {
             with.text(text);
         }
+        with.name(&mut self.release);
         self.chart.iter_mut().for_each(|chart| with.text(chart));
     }
 }

@@ -1,82 +1,48 @@
-//! Remembers the results of small, pure functions, such as hashes.
+//! Remembers the results of pure functions, such as hashes.
 //!
 //! Each decision of a Target examines all its workloads, although most of them are unchanged and the same on other Targets.
-//! A result is found by its whole input, so nothing has to be invalidated, and no decision depends on what is remembered.
+//! A result is found by a hash of its whole input, so nothing has to be invalidated, and no decision depends on what is
+//! remembered. The hash has a random key, so nobody can choose two inputs that have the same one.
 
-use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::hash::{BuildHasher as _, Hash, RandomState};
 use std::num::NonZeroUsize;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
 
-/// The number of results of each function. That suffices for the Targets that are decided at a time.
-const KEPT: NonZeroUsize = NonZeroUsize::new(1_024).unwrap();
-/// The result for an input with more bytes should not be kept.
-pub(crate) const LARGEST_INPUT: usize = 2_048;
-
 static IS_AUDITED: AtomicBool = AtomicBool::new(cfg!(test));
+static KEY: LazyLock<RandomState> = LazyLock::new(RandomState::new);
 
 /// From now on, this process compares each remembered result with a fresh one, and panics at a difference. For tests.
 pub fn audit() {
     IS_AUDITED.store(true, Ordering::Relaxed);
 }
 
-/// The last results `V` of one function, with their inputs `K`.
-pub(crate) struct Memo<K, V>(LazyLock<Mutex<LruCache<u64, (K, V)>>>);
+/// The last `KEPT` results `V` of one function. The default suffices for the workloads of the Targets that are decided at a time.
+pub(crate) struct Memo<V, const KEPT: usize = 1_024>(LazyLock<Mutex<LruCache<u64, V>>>);
 
-impl<K, V: Clone + PartialEq> Memo<K, V> {
+impl<V: Clone + PartialEq, const KEPT: usize> Memo<V, KEPT> {
     pub(crate) const fn new() -> Self {
-        Self(LazyLock::new(|| Mutex::new(LruCache::new(KEPT))))
+        Self(LazyLock::new(|| Mutex::new(LruCache::new(NonZeroUsize::new(KEPT).unwrap_or(NonZeroUsize::MIN)))))
     }
 
-    /// Returns what `compute` makes of `input`.
-    pub(crate) fn of(&self, input: K, compute: impl Fn(&K) -> V) -> V
-    where
-        K: Hash + Eq,
-    {
-        let place = place(&input);
-        self.find(place, |known| *known == input, || compute(&input)).unwrap_or_else(|| {
-            let result = compute(&input);
-            self.lock().put(place, (input, result.clone()));
-            result
-        })
+    /// Returns the result of `compute`, which must read nothing but `input`.
+    pub(crate) fn of(&self, input: impl Hash, compute: impl Fn() -> V) -> V {
+        let place = KEY.hash_one(input);
+        let known = self.lock().get(&place).cloned();
+        if let Some(known) = known {
+            assert!(!IS_AUDITED.load(Ordering::Relaxed) || known == compute(), "a remembered result is outdated");
+            return known;
+        }
+        let result = compute();
+        self.lock().put(place, result.clone());
+        result
     }
 
-    /// Like [`Self::of`], for an input that is costly to copy. `hint` tells most inputs apart, and `is_input` all of them.
-    /// `copy` returns the input for a new result, unless it is too large.
-    pub(crate) fn of_borrowed(
-        &self,
-        hint: impl Hash,
-        is_input: impl FnOnce(&K) -> bool,
-        compute: impl Fn() -> V,
-        copy: impl FnOnce(&V) -> Option<K>,
-    ) -> V {
-        let place = place(&hint);
-        self.find(place, is_input, &compute).unwrap_or_else(|| {
-            let result = compute();
-            if let Some(input) = copy(&result) {
-                self.lock().put(place, (input, result.clone()));
-            }
-            result
-        })
-    }
-
-    fn find(&self, place: u64, is_input: impl FnOnce(&K) -> bool, fresh: impl FnOnce() -> V) -> Option<V> {
-        let known = self.lock().get(&place).filter(|(input, _)| is_input(input))?.1.clone();
-        assert!(!IS_AUDITED.load(Ordering::Relaxed) || known == fresh(), "a remembered result is outdated");
-        Some(known)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, LruCache<u64, (K, V)>> {
+    fn lock(&self) -> MutexGuard<'_, LruCache<u64, V>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn place(hint: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
-    hint.hash(&mut hasher);
-    hasher.finish()
 }
 
 #[cfg(test)]
@@ -84,28 +50,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn inputs_with_one_hint_get_their_own_results() {
-        let memo = Memo::new();
-        let double =
-            |input: u32| memo.of_borrowed((), |known| *known == input, || 2 * input, |_| Some(input));
-        assert_eq!([1, 1, 2, 1].map(double), [2, 2, 4, 2]);
-    }
-
-    #[test]
-    fn only_so_many_results_are_kept() {
-        let memo = Memo::new();
-        memo.of_borrowed("large", |_| true, || 0, |_| None);
-        assert!(memo.lock().is_empty());
-        assert_eq!((0..5_000).map(|input| memo.of(input, |input| input % 2)).sum::<u32>(), 2_500);
-        assert_eq!(memo.lock().len(), KEPT.get());
+    fn each_input_gets_its_own_result_and_only_so_many_are_kept() {
+        let memo = Memo::<u32, 2>::new();
+        assert_eq!([1, 1, 2, 1, 3, 2].map(|input| memo.of(input, || 2 * input)), [2, 2, 4, 2, 6, 4]);
+        assert_eq!(memo.lock().len(), 2);
     }
 
     #[test]
     #[should_panic(expected = "a remembered result is outdated")]
     fn an_audit_finds_an_input_that_is_not_part_of_the_key() {
-        let memo = Memo::new();
+        let memo = Memo::<u32>::new();
         for hidden in [1, 2] {
-            memo.of("key", |_| hidden);
+            memo.of("key", || hidden);
         }
     }
 }

@@ -7,6 +7,7 @@ use std::fmt::Debug;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
+use foldhash::fast::RandomState;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StatusCause;
 
@@ -15,6 +16,9 @@ use crate::naming::hash::PayloadHash;
 use crate::naming::object::{Meta, ObjectName};
 use crate::reporting::summary;
 use crate::store::interner::Interner;
+
+/// A map that is only used for lookups, because its order is random.
+pub(crate) type Lookup<K, V> = HashMap<K, V, RandomState>;
 
 /// An object with metadata. [`cache`](crate::store::cache) implements it for each kind.
 pub trait HasMeta: Send + Sync + 'static {
@@ -164,14 +168,14 @@ impl IndexKey {
 /// The cached objects of one kind. [`Cache`](crate::store::cache::Cache) writes them.
 #[derive(Debug)]
 pub struct Table<R> {
-    // Used for lookups only: nothing depends on the order of these maps.
-    rows: HashSet<ByName<R>>,
-    index: HashMap<IndexKey, Group<R>>,
+    // Nothing depends on the order of the rows.
+    rows: HashSet<ByName<R>, RandomState>,
+    index: Lookup<IndexKey, Group<R>>,
 }
 
 impl<R> Default for Table<R> {
     fn default() -> Self {
-        Self { rows: HashSet::new(), index: HashMap::new() }
+        Self { rows: HashSet::default(), index: Lookup::default() }
     }
 }
 

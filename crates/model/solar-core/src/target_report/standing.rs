@@ -119,7 +119,7 @@ pub fn last_observation<'r>(
     if report.contested_at.is_some_and(is_recent) {
         return Err(Silence::SeveralClusters);
     }
-    if target.status.get().report_time.is_some_and(|newest| time < newest.0) {
+    if target.report_time.is_some_and(|newest| time < newest) {
         return Err(Silence::Outdated);
     }
     Ok(observation)

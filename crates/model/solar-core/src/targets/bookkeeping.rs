@@ -6,15 +6,13 @@
 use std::ops::Range;
 
 use solar_api::RenderTaskType;
-use solar_api::conditions::render_task;
 
 use super::base::acceptance::{Acceptance, SentAcceptances};
 use super::base::cached::CachedTarget;
 use super::base::plan::{TargetPlan, TargetStep};
 use super::report::condition_events::bootstrap_ready_event;
-use super::report::installed::push_time;
 use crate::charts::layout;
-use crate::reporting::condition::{self, Status};
+use crate::reporting::condition::Status;
 use crate::reporting::event::NewEvent;
 use crate::store::cache::Cache;
 use crate::store::table::IndexKey;
@@ -83,10 +81,8 @@ impl Carrier {
 fn announcements(cache: &Cache, target: &CachedTarget) -> Vec<(Carrier, NewEvent)> {
     let tasks = cache.render_tasks.by(&IndexKey::Owner(target.meta.name.clone()));
     let pushed = tasks.filter(|task| task.type_ == RenderTaskType::Bootstrap).filter_map(|task| {
-        let status = task.status.get();
-        let at = push_time(&status)
-            .filter(|_| condition::is_true(&status.conditions, render_task::JOB_SUCCEEDED))?;
-        Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, status.digest?, at, task.meta.uid.clone()))
+        let (digest, at) = (task.pushed_digest.clone()?, task.pushed_at?);
+        Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, digest, at, task.meta.uid.clone()))
     });
     let mut pushed: Vec<_> = pushed.collect();
     pushed.sort();

@@ -257,7 +257,7 @@ impl<'a> OldChart<'a> {
     /// bindings.
     fn is_pushed(&self) -> bool {
         self.binding.controller.is_none()
-            || self.artifact.is_some_and(|artifact| artifact.status.get().digest.is_some())
+            || self.artifact.is_some_and(|artifact| artifact.digest.is_some())
     }
 
     /// Returns whether the chart is where `registry` would push it. True if the render registry is unknown.

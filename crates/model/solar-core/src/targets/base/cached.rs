@@ -55,6 +55,10 @@ pub struct CachedTarget {
     pub confirmations: Box<[(Box<str>, Option<Confirmation>)]>,
     /// The Releases in `status.held`, by name.
     pub holds: Box<[(ObjectName, HoldReason)]>,
+    /// `status.replaced`.
+    pub replaced: Box<[api::ReplacedRevision]>,
+    /// `status.reportTime`.
+    pub report_time: Option<jiff::Timestamp>,
     /// The Releases in `status.leaving`.
     pub leaving: Box<[ObjectName]>,
     /// Whether the suspend annotation is `"true"`.
@@ -198,6 +202,8 @@ impl From<&api::Target> for CachedTarget {
                 .map(|(key, value)| ((**key).into(), Confirmation::parse(value)))
                 .collect(),
             holds,
+            replaced: target.status.iter().flat_map(|it| &it.replaced).cloned().collect(),
+            report_time: target.status.as_ref().and_then(|it| Some(it.report_time.as_ref()?.0)),
             leaving: target
                 .status
                 .iter()

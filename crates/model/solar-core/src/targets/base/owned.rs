@@ -3,7 +3,7 @@
 //! The uid in the owner reference counts. Objects of an earlier Target of the same name do not belong to this one.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use solar_api::RenderTaskType;
@@ -17,7 +17,7 @@ use crate::naming::object::{ControllerRef, ObjectName, OwnerKind};
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
 use crate::store::cache::Cache;
-use crate::store::table::IndexKey;
+use crate::store::table::{IndexKey, Lookup};
 
 const KIND: &str = "Target";
 
@@ -32,9 +32,9 @@ pub(crate) struct Owned {
     /// Bindings, by name.
     pub(crate) bindings: Vec<Arc<CachedRenderBinding>>,
     /// Living bindings with an owner reference, by artifact.
-    held: BTreeMap<ObjectName, Arc<CachedRenderBinding>>,
+    held: Lookup<ObjectName, Arc<CachedRenderBinding>>,
     /// Tasks by the coordinates of their charts.
-    made: BTreeMap<Arc<Coordinates>, Arc<CachedRenderTask>>,
+    made: Lookup<Arc<Coordinates>, Arc<CachedRenderTask>>,
 }
 
 impl Owned {
@@ -52,7 +52,7 @@ impl Owned {
             (binding, relation(view, binding.controller.as_deref(), binding.owner_kind, &binding.meta.name))
         });
         let related = related.filter(|(_, relation)| matches!(relation, Relation::Owned | Relation::NoOwner));
-        let (mut bindings, mut held) = (Vec::new(), BTreeMap::new());
+        let (mut bindings, mut held) = (Vec::new(), Lookup::default());
         for (binding, relation) in related {
             bindings.push(binding.clone());
             if matches!(relation, Relation::Owned) && !binding.meta.terminating {

@@ -1,7 +1,7 @@
 //! Answers the questions of the rules from the cache. It decides nothing.
 
 use std::cell::OnceCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use solar_api::BootstrapRelease;
 use solar_api::conditions::accepted;
@@ -12,7 +12,7 @@ use crate::reference_grant::limits;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
 use crate::reporting::condition::{self, Status};
-use crate::store::table::IndexKey;
+use crate::store::table::{IndexKey, Lookup};
 use crate::target_report::{Observation, last_observation};
 use crate::targets::base::confirm::{self, StillBound};
 use crate::targets::base::view::View;
@@ -27,8 +27,8 @@ use crate::{rollout, rollout_check};
 pub(super) struct Lookups<'a> {
     view: View<'a>,
     registry: Option<&'a CachedRegistry>,
-    accepted: BTreeMap<&'a ObjectName, &'a BoundRelease>,
-    charts: BTreeMap<&'a ObjectName, &'a ReleaseChart>,
+    accepted: Lookup<&'a ObjectName, &'a BoundRelease>,
+    charts: Lookup<&'a ObjectName, &'a ReleaseChart>,
     /// The Profiles that select the Target, each with its Release, which does not exist.
     dangling: OnceCell<Vec<(ObjectName, ObjectName)>>,
 }

@@ -15,8 +15,6 @@ use crate::naming::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_artifact::{CachedRenderArtifact, repointed};
 use crate::render_task::{self, CachedRenderTask};
-use crate::reporting::condition;
-use crate::store::memo::{LARGEST_INPUT, Memo};
 use crate::targets::base::owned::{self, Owned};
 use crate::targets::base::plan::{BindAnswer, BindRequest, TargetStep};
 use crate::targets::base::view::View;
@@ -310,18 +308,8 @@ fn with_task(
 /// Returns the digest of the chart if it can be pulled: the task has pushed it, and the artifact's status shows the
 /// same digest.
 fn pushed(task: &CachedRenderTask, artifact: Option<&CachedRenderArtifact>) -> Option<String> {
-    static DIGESTS: Memo<[Box<[u8]>; 2], Option<String>> = Memo::new();
-    let artifact = artifact?;
-    let compute = || {
-        let status = task.status.get();
-        let succeeded = condition::is_true(&status.conditions, reason::JOB_SUCCEEDED);
-        let digest = status.digest.filter(|digest| succeeded && !digest.is_empty())?;
-        (artifact.status.get().digest.as_ref() == Some(&digest)).then_some(digest)
-    };
-    let statuses = [&*task.status.bytes, &*artifact.status.bytes];
-    let is_small = statuses.iter().all(|it| it.len() <= LARGEST_INPUT);
-    let is_input = |known: &[Box<[u8]>; 2]| [&*known[0], &*known[1]] == statuses;
-    DIGESTS.of_borrowed(statuses[0], is_input, compute, |_| is_small.then(|| statuses.map(Box::from)))
+    let digest = task.pushed_digest.as_deref()?;
+    (artifact?.digest.as_deref() == Some(digest)).then(|| digest.to_owned())
 }
 
 fn running(task: &CachedRenderTask, chart: &Chart, bound: bool) -> ChartProgress {

@@ -21,7 +21,7 @@ use crate::registry::CachedRegistry;
 use crate::release::CachedRelease;
 use crate::render_task::CachedRenderTask;
 use crate::store::memo::Memo;
-use crate::store::table::IndexKey;
+use crate::store::table::{IndexKey, Lookup};
 use crate::targets::base::begun::Begun;
 use crate::targets::base::held::{Cause, Held};
 use crate::targets::base::owned::{self, Owned};
@@ -166,9 +166,9 @@ impl ReleaseCharts {
 impl ReleaseChart {
     /// Returns `settingsHash` for its entry.
     pub(crate) fn settings_hash(&self) -> String {
-        static HASHES: Memo<[Option<PayloadHash>; 2], String> = Memo::new();
-        HASHES.of(self.settings, |hashes| {
-            crate::naming::hash::hash8(&hashes.iter().flatten().map(|it| it.to_hex()).collect::<String>())
+        static HASHES: Memo<String> = Memo::new();
+        HASHES.of(self.settings, || {
+            crate::naming::hash::hash8(&self.settings.iter().flatten().map(|it| it.to_hex()).collect::<String>())
         })
     }
 
@@ -250,7 +250,7 @@ pub(crate) fn plan(
 ) -> ReleaseCharts {
     let mut planned = ReleaseCharts::default();
     let Some(registry) = registry else { return planned };
-    let mut tasks = TasksByRepository::new();
+    let mut tasks = TasksByRepository::default();
     for task in &owned.tasks {
         tasks.entry(task.coordinates.chart_path()).or_default().push(task);
     }
@@ -338,7 +338,7 @@ fn unknown_pull_settings(
 }
 
 /// The Target's tasks by their chart paths.
-type TasksByRepository<'a> = BTreeMap<Cow<'a, str>, Vec<&'a CachedRenderTask>>;
+type TasksByRepository<'a> = Lookup<Cow<'a, str>, Vec<&'a CachedRenderTask>>;
 
 fn content_of<'a>(
     bound: &'a BoundRelease,

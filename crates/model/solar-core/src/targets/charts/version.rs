@@ -142,7 +142,7 @@ fn next(
     let is_prepared = |artifact: &CachedRenderArtifact, version: i64| {
         version > used
             && registry.pushes_to(&artifact.coordinates)
-            && artifact.status.get().digest.is_none()
+            && artifact.digest.is_none()
             && holds(view, owned, &artifact.meta.name)
     };
     let artifacts = || {

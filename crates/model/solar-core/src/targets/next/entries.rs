@@ -104,7 +104,7 @@ fn new_entry<'a>(
     let (NextEntry::Deliver(digest), Some(accepted)) = (&bound.outcome, bound.accepted()) else {
         return None;
     };
-    let is_affected = |last: &InstalledRelease| last.entry().digest != *digest || bound.is_undone(facts);
+    let is_affected = |last: &InstalledRelease| *last.digest != **digest || bound.is_undone(facts);
     let mut entry = BootstrapRelease {
         digest: digest.clone(),
         target_values: accepted.values.cloned(),

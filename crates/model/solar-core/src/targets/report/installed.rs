@@ -7,7 +7,6 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UNHEALTHY, UP_TO_DATE};
-use solar_api::conditions::render_task::JOB_SUCCEEDED;
 use solar_api::conditions::{bootstrap_ready, ready, registry_resolved, token_expiring};
 use solar_api::{self as api, ChartState};
 
@@ -19,7 +18,7 @@ use crate::naming::object::ObjectName;
 use crate::render_task::InstalledRelease;
 use crate::reporting::condition::{self, Status, Wanted};
 use crate::rollout;
-use crate::store::table::IndexKey;
+use crate::store::table::{IndexKey, Lookup};
 use crate::target_report::{Chart, Contents, Silence, Trouble, TroubleKind, last_observation};
 use crate::targets::base::held::{self, Effect};
 use crate::targets::base::owned::Owned;
@@ -42,9 +41,9 @@ pub(crate) struct Comparison<'a> {
     contact: Contact,
     evidence: Option<Evidence<'a>>,
     /// The entries of the report, by unique name.
-    reported: BTreeMap<&'a str, &'a Chart>,
+    reported: Lookup<&'a str, &'a Chart>,
     /// The accepted releases whose current content is in the last pushed bootstrap chart.
-    pushed: BTreeMap<&'a ObjectName, Pushed>,
+    pushed: Lookup<&'a ObjectName, Pushed>,
     /// The chart paths in the newest bootstrap chart.
     planned: BTreeSet<&'a str>,
     /// The version of the last pushed bootstrap chart, if it has the current input.
@@ -66,9 +65,8 @@ impl<'a> Comparison<'a> {
             None if view.has_hidden_report() => Contact::Lost(Silence::Forbidden),
             _ => Contact::of(view.cache, view.target, view.now),
         };
-        let last = past.pushed_task().map(|task| task.status.get());
-        let pushed_at = last.as_ref().and_then(push_time);
-        let digest = last.and_then(|status| status.digest);
+        let pushed_at = past.pushed_task().and_then(|task| task.pushed_at);
+        let digest = past.pushed_task().and_then(|task| task.status.get().digest);
         let evidence = report.and_then(|it| last_observation(it, view.target).ok()).map(|report| Evidence {
             report,
             bootstrap: digest.as_deref().and_then(PayloadHash::of_digest),
@@ -405,40 +403,28 @@ fn counts_in_time(trouble: &Trouble) -> bool {
     matches!(trouble.kind, TroubleKind::Failing | TroubleKind::Degraded)
 }
 
-/// Returns when a task has pushed its chart.
-pub(crate) fn push_time(status: &api::RenderTaskStatus) -> Option<Timestamp> {
-    condition::find(&status.conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0)
-}
-
 /// Returns the accepted releases whose current content is in the last pushed bootstrap chart.
-fn pushed<'a>(owned: &Owned, past: &Past, parts: Parts<'a>) -> BTreeMap<&'a ObjectName, Pushed> {
-    let Some(task) = past.pushed_task() else { return BTreeMap::new() };
-    let entries: BTreeMap<&str, _> = task.installs.iter().map(|it| (&*it.name, it)).collect();
+fn pushed<'a>(owned: &Owned, past: &Past, parts: Parts<'a>) -> Lookup<&'a ObjectName, Pushed> {
+    let Some(task) = past.pushed_task() else { return Lookup::default() };
+    let entries: Lookup<&str, _> = task.installs.iter().map(|it| (&*it.name, it)).collect();
     let rendered =
         parts.release_charts.charts.iter().filter(|chart| !chart.is_superseded).filter_map(|chart| {
             let ChartProgress::Rendered { digest } = &chart.state.progress else { return None };
-            Some(((chart.bound.unique_name(), digest), owned.task_at(&chart.state.chart.coordinates)?))
+            Some(((chart.bound.unique_name(), &**digest), owned.task_at(&chart.state.chart.coordinates)?))
         });
-    let rendered: BTreeMap<_, _> = rendered.collect();
+    let rendered: Lookup<_, _> = rendered.collect();
     let find = |bound: &'a BoundRelease| {
         let (name, installed) = (&bound.release.meta.name, entries.get(bound.unique_name())?);
-        let entry = installed.entry();
-        let revision = bound.revision.as_ref().map(|it| it.meta.name.to_string());
-        let is_current = (&entry.revision, entry.removal) == (&revision, None)
-            && entry.overrides.as_ref().is_none_or(|it| *it == bound.input.reading.positions())
+        let revision = bound.revision.as_ref().map(|it| &it.meta.name);
+        let is_current = installed.revision.as_deref() == revision
+            && !installed.presence().has_begun_removal()
+            && installed.overrides().is_none_or(|it| it == bound.input.reading.positions())
             && bound.input.is_in(installed);
         // A revision names its content, even if the Target cannot render it again, as with a newer template.
-        let own_task = rendered.get(&(bound.unique_name(), &entry.digest)).copied();
-        let status = own_task.or(revision.map(|_| task)).filter(|_| is_current)?.status.get();
-        let since = push_time(&status);
-        Some((
-            name,
-            Pushed {
-                digest: PayloadHash::of_digest(&entry.digest)?,
-                since,
-                takes_values: bound.input.wanted.is_some(),
-            },
-        ))
+        let own_task = rendered.get(&(bound.unique_name(), &*installed.digest)).copied();
+        let since = own_task.or(revision.map(|_| task)).filter(|_| is_current)?.pushed_at;
+        let digest = PayloadHash::of_digest(&installed.digest)?;
+        Some((name, Pushed { digest, since, takes_values: bound.input.wanted.is_some() }))
     };
     parts.releases.accepted.iter().filter_map(find).collect()
 }

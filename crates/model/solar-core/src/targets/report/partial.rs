@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use solar_api::conditions::{accepted, bootstrap_ready, ready, target_resolved};
 
-use super::installed::push_time;
 use super::vanished;
 use crate::charts::layout;
 use crate::delivery::hold_reason::HoldReason;
@@ -118,7 +117,7 @@ fn as_pushed(
     };
     let pushed = Pushed {
         digest: PayloadHash::of_digest(&entry.digest)?,
-        since: push_time(&status),
+        since: bootstrap.pushed_at,
         takes_values: entry.target_values.is_some(),
     };
     let report = cache.reports.get(name).and_then(|report| last_observation(report, target).ok());

@@ -18,7 +18,7 @@ pub(crate) fn of(view: &View<'_>, owned: &Owned, past: &Past) -> Vec<ReplacedRev
     let report = view.cache.reports.get(view.name()).and_then(|it| it.of_target(view.target).ok());
     let Some((report, last)) = report.zip(past.pushed_task()) else { return Vec::new() };
     let (mut all, newest) =
-        (view.target.status.get().replaced, layout::parse_bootstrap_tag(&last.coordinates.tag));
+        (view.target.replaced.to_vec(), layout::parse_bootstrap_tag(&last.coordinates.tag));
     for task in owned.bootstraps() {
         let Some(version) =
             layout::parse_bootstrap_tag(&task.coordinates.tag).filter(|it| Some(*it) < newest)
@@ -30,7 +30,7 @@ pub(crate) fn of(view: &View<'_>, owned: &Owned, past: &Past) -> Vec<ReplacedRev
         {
             let replaced = |name: &ObjectName| ReplacedRevision {
                 revision: name.to_string(),
-                digest: entry.entry().digest,
+                digest: entry.digest.to_string(),
                 version,
             };
             all.extend(entry.revision.as_deref().map(replaced));

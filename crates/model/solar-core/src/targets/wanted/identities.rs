@@ -13,6 +13,7 @@ use crate::naming::fit::fit;
 use crate::naming::identity::{FLUX_NAMESPACE, Identity, Workload, is_same_namespace};
 use crate::naming::object::ObjectName;
 use crate::render_task::{InstalledRelease, RemovedRelease};
+use crate::store::memo::Memo;
 
 /// The longest name in an identity.
 const MAX_NAME: usize = 63;
@@ -20,7 +21,7 @@ const MAX_NAME: usize = 63;
 const MAX_RELEASE_NAME: usize = 53;
 
 /// An accepted release.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Hash)]
 pub struct Claim<'a> {
     /// The Release.
     pub release: &'a ObjectName,
@@ -232,7 +233,7 @@ pub struct Running<'a> {
 }
 
 /// The result of [`assign`].
-#[derive(Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Identities {
     /// The result for each claim, in their order.
     pub assigned: Vec<Result<Assigned, Hold>>,
@@ -252,6 +253,15 @@ enum Origin<'a> {
 
 /// Returns an identity for each of `claims`. If the names of new workloads collide, the earlier claim keeps its name.
 pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities {
+    static ASSIGNED: Memo<Identities, 64> = Memo::new();
+    let Running { releases, reserved, removed, stated } = running;
+    let releases: Vec<_> =
+        releases.iter().map(|it| (&it.name, &it.repository, &it.identity, it.presence().is_dropped())).collect();
+    let removed: Vec<_> = removed.iter().map(|it| (it.release(), it.identity(), it.keep)).collect();
+    ASSIGNED.of((releases, reserved, removed, stated, claims), || assign_anew(running, claims))
+}
+
+fn assign_anew<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities {
     let installed = running.releases;
     let continued = continued(running, claims);
     let stated: BTreeMap<&str, &str> = running.stated.iter().map(|(name, text)| (&**name, &**text)).collect();
@@ -306,15 +316,19 @@ pub fn held_elsewhere<'a>(claim: &Claim<'a>, identities: impl IntoIterator<Item 
 
 /// Returns the hold for two of these workloads that need the same HelmRelease. No chart may contain both.
 pub fn collision<'a>(workloads: impl Iterator<Item = (&'a ObjectName, &'a str)>) -> Option<Hold> {
-    let mut users = BTreeMap::new();
-    for (release, identity) in workloads {
-        for name in Identity::parse(identity).iter().flat_map(Identity::helm_releases) {
-            if let Some(first) = users.insert(name.clone(), release) {
-                return Some(Hold::SameName { first: first.clone(), second: release.clone(), name });
+    static COLLISIONS: Memo<Option<Hold>> = Memo::new();
+    let workloads: Vec<_> = workloads.collect();
+    COLLISIONS.of(&workloads, || {
+        let mut users = BTreeMap::new();
+        for &(release, identity) in &workloads {
+            for name in Identity::parse(identity).iter().flat_map(Identity::helm_releases) {
+                if let Some(first) = users.insert(name.clone(), release) {
+                    return Some(Hold::SameName { first: first.clone(), second: release.clone(), name });
+                }
             }
         }
-    }
-    None
+        None
+    })
 }
 
 /// Holds each claim back that needs the Helm release of a workload that it does not continue, or of an earlier claim.

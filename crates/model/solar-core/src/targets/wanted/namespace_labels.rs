@@ -76,7 +76,9 @@ pub(crate) fn combine(delivered: &mut [&mut BootstrapRelease], held: &mut [&mut 
     }
     let mut by_namespace: BTreeMap<String, Labels> = BTreeMap::new();
     for entry in held.iter().map(|it| &**it).chain(delivered.iter().map(|it| &**it)) {
-        if let Some(namespace) = namespace_of(entry).filter(|_| !entry.namespace_labels.is_empty()) {
+        if !entry.namespace_labels.is_empty()
+            && let Some(namespace) = namespace_of(entry)
+        {
             by_namespace.entry(namespace).or_default().extend(entry.namespace_labels.clone());
         }
     }

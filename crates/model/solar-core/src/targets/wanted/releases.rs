@@ -81,16 +81,11 @@ impl BoundRelease {
 
     /// Returns the hash of the settings for its chart, if there are any.
     pub(crate) fn settings_hash(&self, assigned: &Assigned) -> Option<PayloadHash> {
-        type Input = (Option<PayloadHash>, Assigned, Option<String>);
-        static HASHES: Memo<Input, Option<PayloadHash>> = Memo::new();
+        static HASHES: Memo<Option<PayloadHash>> = Memo::new();
         let stated = self.release.content.settings.as_ref().map(|it| it.hash);
         let account = self.grant.as_ref().and_then(|grant| grant.account());
-        HASHES.of_borrowed(
-            (stated, &assigned.identity),
-            |known| (known.0, &known.1, known.2.as_deref()) == (stated, assigned, account),
-            || self.amended_settings(assigned).map(|it| PayloadHash::of(&it)).or(stated),
-            |_| Some((stated, assigned.clone(), account.map(str::to_owned))),
-        )
+        let compute = || self.amended_settings(assigned).map(|it| PayloadHash::of(&it)).or(stated);
+        HASHES.of((stated, &assigned.identity, assigned.was_kept, account), compute)
     }
 
     /// Returns the unique name, which no two installed releases may share.
