@@ -21,7 +21,8 @@ use test_support::test_cluster::{self, ServerKind, TestCluster};
 use crate::simple_client::{SimpleClient, Write};
 use crate::{API, POLL, PUSHES, Processes};
 use crate::{
-    counted, has_argument, install_crds, object, peak_memory, releases, say, since, spent, total, until_idle, writes,
+    counted, has_argument, install_crds, object, peak_memory, releases, say, since, spent, total, until_idle,
+    writes,
 };
 
 /// The verb and the kind of a status write. These Releases have no stages, so the controller patches nothing else of them.

@@ -33,6 +33,7 @@ const VERSION_SEEDS: &[u64] = &[
 const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 16, 1000, 1_799_182_985_029];
 /// The same for the story of recovery.
 const RECOVERY_SEEDS: &[u64] = &[
+    1_799_539_742_012, // a Release is added while its Targets are outdated
     0,
     1,
     2,

@@ -297,13 +297,17 @@ fn a_task_whose_entry_was_renamed_has_no_effect_even_after_a_restart() {
         sim.until("the Target is ready", |sim| is_ready(sim, "one")).await;
         let task = sim.server.objects("RenderTask").find(|it| it["spec"]["type"] == "bootstrap").unwrap();
         let name = task["metadata"]["name"].as_str().unwrap();
-        let (key, entry) = task["spec"]["bootstrap"]["input"]["releases"].as_object().unwrap().iter().next().unwrap();
+        let (key, entry) =
+            task["spec"]["bootstrap"]["input"]["releases"].as_object().unwrap().iter().next().unwrap();
         let input = json!({ "releases": { key: null, "other": entry } });
         let tags = sim.tags();
         sim.patch("rendertasks", "fleet", name, json!({ "spec": { "bootstrap": { "input": input } } })).await;
         pass(WHILE).await;
         let (_, reason, message) = sim.condition("RenderTask", "fleet", name, "Ready").unwrap();
-        assert!(reason == "Unreadable" && message.contains("its releases were edited"), "{reason}: {message}");
+        assert!(
+            reason == "Unreadable" && message.contains("its releases were edited"),
+            "{reason}: {message}"
+        );
         assert_eq!(sim.tags(), tags);
 
         kill_and_start(&mut sim, "controller", "next", options());

@@ -439,6 +439,24 @@ fn an_invalid_entry_is_named_is_no_success_and_keeps_the_charts() {
 }
 
 #[test]
+fn an_entry_without_a_name_shows_no_removal() {
+    on_paused_time(|| async {
+        let (sim, _) = up_to_date().await;
+        sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet/releasebindings/one-web").await;
+        let status =
+            |sim: &Simulation| sim.server.get_object("Target", "fleet", "one").unwrap()["status"].clone();
+        sim.until("the chart lacks the workload", |sim| status(sim)["bootstrapVersion"] == 2).await;
+        pass(MOMENT).await;
+        let gone = install(&sim, "one");
+        let nameless = ReportedChart { digest: Some("wrong".to_owned()), ..ReportedChart::default() };
+        send(&sim, "one", &TargetReportSpec { releases: vec![nameless], ..gone.clone() }).await;
+        assert_eq!(status(&sim)["leaving"], json!(["fleet/web"]));
+        send(&sim, "one", &gone).await;
+        assert_eq!(status(&sim)["leaving"], Value::Null);
+    });
+}
+
+#[test]
 fn oversized_reports_are_refused_and_foreign_text_is_escaped() {
     on_paused_time(|| async {
         let (sim, report) = up_to_date().await;

@@ -69,7 +69,7 @@ fn render_manifest(manifest: &str, out: &Path) -> Result<RenderedChart, String> 
 
 fn read_spec(manifest: &str) -> Result<RenderTaskSpec, String> {
     let mut object = read_object(manifest)?;
-    solar_input::drop_nulls(&mut object);
+    solar_input::drop_nulls_except(&mut object, &["values", "userdata", "lists"]);
     let text = |key: &str| object.get(key).and_then(Value::as_str).unwrap_or_default().to_owned();
     let (api_version, kind) = (text("apiVersion"), text("kind"));
     if api_version != API_VERSION || kind != KIND {

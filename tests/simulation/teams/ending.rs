@@ -28,7 +28,10 @@ impl World {
         for app in self.apps.values().filter(|app| app.chart != CART && self.is_ready(app)) {
             let current =
                 self.sites.iter().filter(|it| it.link == Link::Follows && it.cluster.refusal().is_none());
-            if let Some(site) = current.into_iter().find(|site| self.lacks(site, app)) {
+            if let Some(site) = current
+                .into_iter()
+                .find(|site| self.lacks(site, app) && !self.is_shown_as_outdated(site, app))
+            {
                 return Err(format!(
                     "Release {} is Ready, but {} lacks its last commit",
                     app.release_name(),
@@ -37,6 +40,15 @@ impl World {
             }
         }
         Ok(())
+    }
+
+    /// Returns whether the Target of `site` waits for `recover`, and the Release says that it is blocked. Its `Ready` only follows holds.
+    fn is_shown_as_outdated(&self, site: &Site, app: &App) -> bool {
+        let release =
+            self.sim.server.get_object("Release", app.team(), &app.release_name()).unwrap_or_default();
+        let mut groups = release["status"]["delivery"]["groups"].as_array().into_iter().flatten();
+        self.sim.condition("Target", "fleet", site.name, "Ready").is_some_and(|it| it.1 == "Outdated")
+            && groups.any(|it| it["result"] == "Blocked")
     }
 
     fn is_ready(&self, app: &App) -> bool {

@@ -25,6 +25,9 @@ pub async fn check(client: &Client, target: &SeenTarget, report: &Observation) -
 }
 
 fn find(snapshot: &Snapshot, target: &SeenTarget, report: &Observation) -> Option<String> {
+    if let Some(entry) = report.invalid() {
+        return Some(format!("the entry \"{}\" of its report is invalid", entry.name));
+    }
     let name = &target.cached.meta.name;
     let name = name.sibling(names::bootstrap_task(&name.name, target.pushed()));
     snapshot.ask(Query::one(&Object::new("RenderTask", &name)));

@@ -92,7 +92,8 @@ mod tests {
 
     #[test]
     fn an_invalid_entry_of_a_report_is_named_has_no_digest_and_hides_no_other() {
-        let good = json!({ "name": "web", "state": "Installed", "digest": format!("sha256:{}", "a".repeat(64)) });
+        let good =
+            json!({ "name": "web", "state": "Installed", "digest": format!("sha256:{}", "a".repeat(64)) });
         let restarts = json!({ "container": "a", "reason": "b", "times": [1, 2, 3, 4] });
         for (field, value, expected) in [
             ("future", json!({ "a": 1 }), None),
@@ -113,7 +114,8 @@ mod tests {
         ] {
             let mut entry = good.clone();
             entry[field] = value;
-            let report: TargetReportSpec = serde_json::from_value(json!({ "releases": [good, entry] })).unwrap();
+            let report: TargetReportSpec =
+                serde_json::from_value(json!({ "releases": [good, entry] })).unwrap();
             let [first, second] = &report.releases[..] else { panic!("{report:?}") };
             assert_eq!(json!(first), good);
             assert_eq!(second.fault, expected.map(|it| format!("spec.releases[1]{it}")), "{field}");
@@ -126,7 +128,9 @@ mod tests {
 
     fn config(releases: &str, hash: &str) -> Result<BootstrapConfig, String> {
         let chart = r#"{ "name": "a", "version": "1" }"#;
-        let text = format!(r#"{{ "chart": {chart}, "input": {{ "releases": {releases}, "releasesHash": {hash} }} }}"#);
+        let text = format!(
+            r#"{{ "chart": {chart}, "input": {{ "releases": {releases}, "releasesHash": {hash} }} }}"#
+        );
         serde_json::from_str(&text).map_err(|error| error.to_string())
     }
 

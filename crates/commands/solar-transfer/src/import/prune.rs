@@ -246,6 +246,15 @@ mod tests {
     use super::super::record::tests::file;
     use super::*;
 
+    /// Reads a report whose digests are short words.
+    fn report_of(report: &serde_json::Value) -> TargetReportSpec {
+        TargetReportSpec {
+            bootstrap: serde_json::from_value(report["bootstrap"].clone()).unwrap(),
+            releases: serde_json::from_value(report["releases"].clone()).unwrap(),
+            ..TargetReportSpec::default()
+        }
+    }
+
     fn record(chart_path: &str, files: Vec<Imported>) -> Record {
         Record { target: String::new(), chart_path: chart_path.to_owned(), files }
     }
@@ -268,7 +277,7 @@ mod tests {
                 |name: &str, digest: &str| json!({ "name": name, "state": "Installed", "digest": digest });
             let report =
                 json!({ "bootstrap": chart("bootstrap", bootstrap), "releases": [chart("web", release)] });
-            let report = serde_json::from_value(report).unwrap();
+            let report = report_of(&report);
             let others = [record("b", vec![file(9, None, of_other)])];
             let gone = kept_files(&own, &report).map(|kept| {
                 let tags = plan(&own, kept, &others, &report)
@@ -294,7 +303,7 @@ mod tests {
         {
             let releases = [vec![chart("db", Some("d"))], last].concat();
             let report = json!({ "bootstrap": chart("bootstrap", Some("b1")), "releases": releases });
-            assert_eq!(kept_files(&own, &serde_json::from_value(report).unwrap()).is_ok(), is_complete);
+            assert_eq!(kept_files(&own, &report_of(&report)).is_ok(), is_complete);
         }
     }
 
@@ -311,10 +320,9 @@ mod tests {
                 "web:1@w<chart=r1 old:1@o<chart=r0<workload=old flux:1@f1<flag db:1@d1<workload=db",
             ),
         ];
-        let report = serde_json::from_value(
-            json!({ "releases": [{ "name": "web", "state": "Installed", "digest": "r1" }] }),
-        );
-        let (own, report) = (record("a", files.into()), report.unwrap());
+        let report =
+            report_of(&json!({ "releases": [{ "name": "web", "state": "Installed", "digest": "r1" }] }));
+        let own = record("a", files.into());
         let names =
             |tags: Vec<&Tag>| tags.iter().map(|it| format!("{}:{}", it.path, it.name)).collect::<Vec<_>>();
         let (gone, rest) = plan(&own, 3, &[], &report);

@@ -420,7 +420,11 @@ fn a_render_task_has_exactly_the_input_that_its_type_names(server: ServerKind) {
         assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
         let without = with(bootstrap, "/bootstrap/input/releases/web/digest", &Value::Null);
         let stored = api.create(plural, &object("RenderTask", "opaque", &without)).await.unwrap();
-        assert_eq!(stored["spec"].pointer(pointer), without.pointer(pointer), "only the controller checks entries");
+        assert_eq!(
+            stored["spec"].pointer(pointer),
+            without.pointer(pointer),
+            "only the controller checks entries"
+        );
     });
 }
 

@@ -58,8 +58,9 @@ impl Logged {
             return Vec::new();
         };
         let current = fingerprint((&stored.meta.uid, stored.version));
-        // Without Flux, a report lacks the workloads that still run.
-        let is_blind = report.releases.is_empty() && report.bootstrap.state.is_problem();
+        // Without Flux, a report lacks the workloads that still run. An entry without a name hides one.
+        let is_blind = report.releases.is_empty() && report.bootstrap.state.is_problem()
+            || report.releases.iter().any(|it| it.name.is_empty());
         if is_blind || std::mem::replace(&mut self.report, current) == current {
             return Vec::new();
         }

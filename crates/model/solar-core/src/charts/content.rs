@@ -208,7 +208,8 @@ pub fn of_task(spec: &api::RenderTaskSpec) -> PayloadHash {
     match (spec.type_, &spec.release, &spec.bootstrap) {
         (api::RenderTaskType::Release, Some(config), _) => of_release(config),
         (api::RenderTaskType::Bootstrap, _, Some(config)) => {
-            let api::BootstrapInput { releases, removed, userdata, record, held: _, releases_hash: _ } = &config.input;
+            let api::BootstrapInput { releases, removed, userdata, record, held: _, releases_hash: _ } =
+                &config.input;
             let userdata = PayloadHash::of_object(Some(userdata));
             bootstrap_input(&config.chart.name, releases, removed, record, userdata)
         }

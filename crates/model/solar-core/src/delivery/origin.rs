@@ -35,7 +35,8 @@ impl Origins<'_> {
         let digest = chart.subject()?.to_hex();
         let tasks = self.cache.render_tasks.by(&IndexKey::Owner(self.target.clone()));
         let given = tasks.filter_map(|task| {
-            let entry = task.installs.iter().find(|it| it.name == chart.name && it.digest.ends_with(&digest))?;
+            let entry =
+                task.installs.iter().find(|it| it.name == chart.name && it.digest.ends_with(&digest))?;
             Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, entry.revision.as_deref()?.clone()))
         });
         let replaced = &self.cache.targets.get(self.target)?.replaced;

@@ -376,7 +376,9 @@ impl Evidence<'_> {
             (Installed | Installing, Some(NotUpdated)) => State::Waiting,
             (Installed | Installing, Some(Degraded)) => State::Degraded,
             (Suspended | Edited, _) | (Failed, Some(NotUpdated | Degraded)) => State::Obstructed,
-            (Failed, _) if chart.lacks_variant || chart.lacks_namespace || chart.is_invalid => State::Obstructed,
+            (Failed, _) if chart.lacks_variant || chart.lacks_namespace || chart.is_invalid => {
+                State::Obstructed
+            }
             (Failed | FetchFailed, _) => State::Failed,
         };
         Some(state(chart.describe_problem("It").into()))

@@ -1,4 +1,4 @@
-//! Spaces the status writes that only change counts, so that their rate does not grow with the number of Releases.
+//! Spaces the status writes that only show progress, so that their rate does not grow with the number of Releases.
 //!
 //! All Releases take turns at such writes. No other write waits, and each has the newest counts.
 
@@ -9,6 +9,7 @@ use solar_api::{ReleaseStatus, RolloutPhase};
 
 use super::Plan;
 use crate::delivery::result::DeliveryResult::{self, NotConfirmed, Waiting};
+use crate::delivery::result::UNDER_WAY;
 use crate::time::moment::Moment;
 
 /// The time between two turns.
@@ -70,7 +71,7 @@ fn only_counts(stored: &ReleaseStatus, new: &ReleaseStatus) -> bool {
     new.rollout.as_ref().is_none_or(|it| it.phase != RolloutPhase::Staged) && outline(stored) == outline(new)
 }
 
-/// Returns `status` without the progress of its Targets, apart from whether it is complete. While batches of Targets follow each
+/// Returns `status` without the progress of its Targets, apart from whether any is still on its way. While batches of Targets follow each
 /// other, any count of that progress can pass zero again and again. Of a trouble, "none" or "some" stays, and the numbers of failed
 /// and silent Targets do.
 fn outline(status: &ReleaseStatus) -> ReleaseStatus {
@@ -81,8 +82,12 @@ fn outline(status: &ReleaseStatus) -> ReleaseStatus {
             condition.message.clear();
         }
     }
-    let is_complete = status.delivery.as_ref().is_none_or(|it| it.groups.is_empty())
-        && status.targets.is_none_or(|it| it.installing + it.unknown == 0);
+    let is_complete = status.delivery.iter().flat_map(|it| &it.groups).all(|it| it.message != UNDER_WAY)
+        && status
+            .summary
+            .as_ref()
+            .and_then(|it| it.workloads)
+            .is_none_or(|it| it.updating + it.not_confirmed == 0);
     if let Some(it) = &mut status.targets {
         (it.installed, it.installing, it.unknown) = (is_complete.into(), 0, 0);
     }
@@ -135,7 +140,7 @@ mod tests {
             "observedGeneration": 1,
             "conditions": [condition("Installed"), condition("Deliverable")],
             "targets": { "installed": 2, "installing": 7, "failed": 1, "unknown": 0 },
-            "delivery": { "revision": "a", "inputs": "", "installed": 2, "groups": [{ "result": "Waiting", "message": "a", "count": 7, "targets": [] }] },
+            "delivery": { "revision": "a", "inputs": "", "installed": 2, "groups": [{ "result": "Waiting", "message": UNDER_WAY, "count": 7, "targets": [] }] },
             "summary": { "state": "Updating", "progress": "2/10", "workloads": workloads },
             "rollout": { "phase": "AtOnce", "revision": "a", "stable": "a", "revisions": [{ "revision": "a", "targets": 10, "pending": 7 }] },
         });
@@ -176,7 +181,7 @@ mod tests {
                 "{path}: {value}"
             );
         }
-        let complete = status(&[("/targets/installing", json!(0)), ("/delivery/groups", json!([]))]);
+        let complete = status(&[("/summary/workloads/updating", json!(0)), ("/delivery/groups", json!([]))]);
         assert!(!only_counts(&status(&[]), &complete) && !only_counts(&complete, &status(&[])));
         let staged =
             |count: i32| status(&[("/rollout/phase", json!("Staged")), ("/targets/installed", json!(count))]);

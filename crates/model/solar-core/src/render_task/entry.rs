@@ -106,7 +106,8 @@ impl InstalledRelease {
         Self {
             name: name.into(),
             repository: repository.into(),
-            release: layout::parse_release_repository(repository).unwrap_or_else(|| ObjectName::new("", name)),
+            release: layout::parse_release_repository(repository)
+                .unwrap_or_else(|| ObjectName::new("", name)),
             digest: release.digest.as_str().into(),
             identity: identity.to_string().into(),
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
@@ -256,7 +257,9 @@ impl InstalledRelease {
     }
 
     pub(super) fn share(&mut self, with: &mut Interner) {
-        for text in [&mut self.name, &mut self.repository, &mut self.digest, &mut self.identity, &mut self.entry] {
+        for text in
+            [&mut self.name, &mut self.repository, &mut self.digest, &mut self.identity, &mut self.entry]
+        {
             with.text(text);
         }
         with.name(&mut self.release);

@@ -24,7 +24,9 @@ pub(crate) struct Memo<V, const KEPT: usize = 1_024>(LazyLock<Mutex<LruCache<u64
 
 impl<V: Clone + PartialEq, const KEPT: usize> Memo<V, KEPT> {
     pub(crate) const fn new() -> Self {
-        Self(LazyLock::new(|| Mutex::new(LruCache::new(NonZeroUsize::new(KEPT).unwrap_or(NonZeroUsize::MIN)))))
+        Self(LazyLock::new(|| {
+            Mutex::new(LruCache::new(NonZeroUsize::new(KEPT).unwrap_or(NonZeroUsize::MIN)))
+        }))
     }
 
     /// Returns the result of `compute`, which must read nothing but `input`.
@@ -32,7 +34,10 @@ impl<V: Clone + PartialEq, const KEPT: usize> Memo<V, KEPT> {
         let place = KEY.hash_one(input);
         let known = self.lock().get(&place).cloned();
         if let Some(known) = known {
-            assert!(!IS_AUDITED.load(Ordering::Relaxed) || known == compute(), "a remembered result is outdated");
+            assert!(
+                !IS_AUDITED.load(Ordering::Relaxed) || known == compute(),
+                "a remembered result is outdated"
+            );
             return known;
         }
         let result = compute();

@@ -197,6 +197,11 @@ impl Chart {
         }
     }
 
+    /// Returns whether it may be the entry of the workload `name`. An invalid entry without a name may be that of any.
+    pub fn may_be(&self, name: &str) -> bool {
+        *self.name == *name || self.is_invalid && self.name.is_empty()
+    }
+
     /// Returns the digest of the chart that the state describes.
     pub fn subject(&self) -> Option<PayloadHash> {
         self.attempted.or(self.installed)

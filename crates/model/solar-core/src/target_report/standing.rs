@@ -204,9 +204,13 @@ fn problem(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp)
             report_problem::OUTDATED,
             "The report is older than the previous one, so it does not count: send a new one",
         ),
-        Some(_) if let Some(Chart { name, message, .. }) = report.observation.as_ref().and_then(Observation::invalid) => {
+        Some(_)
+            if let Some(Chart { name, message, .. }) =
+                report.observation.as_ref().and_then(Observation::invalid) =>
+        {
             let why = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
-            let message = format!("The entry \"{name}\" is invalid{why}. Only the others count: correct the reporter");
+            let message =
+                format!("The entry \"{name}\" is invalid{why}. Only the others count: correct the reporter");
             return Some(Wanted::yes(report_problem::TYPE, report_problem::INVALID_ENTRY, message));
         }
         Some(_) if report.observation.as_ref().is_some_and(is_ahead) => (

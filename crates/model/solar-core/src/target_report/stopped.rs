@@ -40,7 +40,12 @@ pub(super) fn between(earlier: &Observation, later: &Observation) -> Vec<Stopped
 pub(super) fn apply(mut known: Vec<StoppedRelease>, observation: &mut Observation) -> Vec<StoppedRelease> {
     let since = observation.time();
     known.sort_by(|one, other| one.name.cmp(&other.name));
-    known.retain(|stopped| observation.releases.iter().any(|chart| goes_on(stopped, chart)));
+    known.retain(|it| {
+        observation
+            .releases
+            .iter()
+            .any(|chart| goes_on(it, chart) || chart.is_invalid && chart.may_be(&it.name))
+    });
     known.dedup_by(|later, first| later.name == first.name);
     for stopped in &known {
         let chart = observation.releases.iter_mut().find(|chart| goes_on(stopped, chart));
@@ -89,7 +94,7 @@ mod tests {
         };
         let digest = format!("sha256:{}", if words.contains("other") { "b" } else { "a" }.repeat(64));
         let release = json!({
-            "name": "web", "state": "Installed", "digest": digest, "health": health,
+            "name": "web", "state": if words == "invalid" { "" } else { "Installed" }, "digest": digest, "health": health,
             "scaledToZero": words.matches("zero").count(),
         });
         let report = json!({ "metadata": {}, "spec": { "observedAt": at(100), "releases": [release] }, "status": status });
@@ -112,6 +117,7 @@ mod tests {
             (&["recovered", "healthy zero"], None),
             (&["failed", "healthy zero"], Some(Failing)),
             (&["failed", "healthy zero", "healthy zero zero"], Some(Failing)),
+            (&["failed", "healthy zero", "invalid", "healthy zero"], Some(Failing)),
             (&["failing", "healthy zero"], Some(NotUpdated)),
             (&["starting", "healthy zero"], Some(NotUpdated)),
             (&["crashed", "healthy zero"], Some(NotUpdated)),

@@ -256,8 +256,7 @@ impl<'a> OldChart<'a> {
     /// Returns whether clusters may have used the chart. A restored backup lacks the status, and the owner references of
     /// bindings.
     fn is_pushed(&self) -> bool {
-        self.binding.controller.is_none()
-            || self.artifact.is_some_and(|artifact| artifact.digest.is_some())
+        self.binding.controller.is_none() || self.artifact.is_some_and(|artifact| artifact.digest.is_some())
     }
 
     /// Returns whether the chart is where `registry` would push it. True if the render registry is unknown.

@@ -257,6 +257,6 @@ impl Fleet for Lookups<'_> {
 
     fn reports(&self, name: &str) -> bool {
         let report = self.view.cache.reports.get(self.view.name()).and_then(|it| it.observation.as_ref());
-        report.is_some_and(|report| report.releases.iter().any(|chart| *chart.name == *name))
+        report.is_some_and(|report| report.releases.iter().any(|chart| chart.may_be(name)))
     }
 }

@@ -168,7 +168,9 @@ impl ReleaseChart {
     pub(crate) fn settings_hash(&self) -> String {
         static HASHES: Memo<String> = Memo::new();
         HASHES.of(self.settings, || {
-            crate::naming::hash::hash8(&self.settings.iter().flatten().map(|it| it.to_hex()).collect::<String>())
+            crate::naming::hash::hash8(
+                &self.settings.iter().flatten().map(|it| it.to_hex()).collect::<String>(),
+            )
         })
     }
 

@@ -58,9 +58,8 @@ impl Removals {
 
 /// Returns whether `report` shows one of the `dependents`. An uninstallation shows under the name of the HelmRelease.
 fn shows_any(report: &Observation, dependents: &Dependents) -> bool {
-    let is_dependent =
-        |name: &str| dependents.iter().any(|(unique, object)| name == unique || name == object);
-    report.releases.iter().any(|chart| is_dependent(&chart.name))
+    let mut names = dependents.iter().flat_map(|(unique, object)| [unique, object]);
+    names.any(|name| report.releases.iter().any(|chart| chart.may_be(name)))
 }
 
 /// Returns whether a report shows that the cluster has finished the step of the release `name`.

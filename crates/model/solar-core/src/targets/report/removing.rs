@@ -72,7 +72,7 @@ pub(crate) fn leaving(view: &View<'_>, past: &Past) -> Vec<String> {
         _ if past.undropped().any(|it| *it.name == *removed.name()) => false,
         Some(report) => {
             report.version <= removed.after_version
-                || report.releases.iter().any(|it| *it.name == *removed.name() && !it.is_handed_over)
+                || report.releases.iter().any(|it| it.may_be(removed.name()) && !it.is_handed_over)
         }
         None => view.target.had_reported,
     };

@@ -255,8 +255,10 @@ enum Origin<'a> {
 pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities {
     static ASSIGNED: Memo<Identities, 64> = Memo::new();
     let Running { releases, reserved, removed, stated } = running;
-    let releases: Vec<_> =
-        releases.iter().map(|it| (&it.name, &it.repository, &it.identity, it.presence().is_dropped())).collect();
+    let releases: Vec<_> = releases
+        .iter()
+        .map(|it| (&it.name, &it.repository, &it.identity, it.presence().is_dropped()))
+        .collect();
     let removed: Vec<_> = removed.iter().map(|it| (it.release(), it.identity(), it.keep)).collect();
     ASSIGNED.of((releases, reserved, removed, stated, claims), || assign_anew(running, claims))
 }
