@@ -124,7 +124,7 @@ fn a_chart_manifests_and_overlays_pass_a_canary_and_return_with_a_revert() {
     assert_eq!(team.maps("/data/text"), second);
     let history = team.run("solar-controller rollout history folders/chart");
     assert!(
-        history.lines().count() == 3 && history.contains("Say second"),
+        history.lines().take_while(|it| !it.is_empty()).count() == 3 && history.contains("Say second"),
         "not one revision for each commit: {history}"
     );
 
