@@ -3,6 +3,7 @@
 pub mod clock;
 pub mod cpu;
 pub mod git;
+pub mod kept;
 pub mod kubernetes;
 pub mod leader_only;
 pub mod leadership;

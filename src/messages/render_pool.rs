@@ -57,8 +57,11 @@ pub type Rendered = Arc<dyn Any + Send + Sync>;
 /// Occupies a render slot. The slot is free once the job has ended and all its guards are dropped.
 pub type SlotGuard = tokio::sync::watch::Receiver<()>;
 
-/// A job's future. It returns the outcome and the rendered result.
-pub type RunningJob = Pin<Box<dyn Future<Output = (JobOutcome, Option<Rendered>)> + Send>>;
+/// A job's future. It returns the outcome, and the rendered result with its size if later jobs may need that.
+pub type RunningJob = Pin<Box<dyn Future<Output = JobResult> + Send>>;
+
+/// What a [`RunningJob`] returns.
+pub type JobResult = (JobOutcome, Option<(Rendered, usize)>);
 
 /// A message from a submitter.
 #[derive(Clone, Message)]

@@ -92,7 +92,8 @@ impl Reconciler for ReleaseKind {
     }
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {
-        let usual = release::debounce(&app.cache.read(), &key.object);
+        let are_taken = app.count_turns.lock().unwrap_or_else(PoisonError::into_inner).are_taken(app.now());
+        let usual = release::debounce(&app.cache.read(), &key.object, are_taken);
         if app.starts_examples.load(Ordering::Relaxed) { usual / 10 } else { usual }
     }
 

@@ -13,7 +13,6 @@ use std::time::Duration;
 
 use actix::fut::ActorFutureExt;
 use actix::{Actor, AsyncContext, Context, Handler, WrapFuture};
-use lru::LruCache;
 use object_actors::{Died, guard};
 use solar_core::render_task::{Admissions, Fault, JobOutcome};
 use solar_core::store::actor::ActorKey;
@@ -24,13 +23,16 @@ use tokio::time::Instant;
 pub use self::jobs::{JobState, Jobs};
 use super::shared::app::App;
 use super::shared::error::{Failed, consequence};
-use crate::messages::render_pool::{Admission, PoolMessage, RenderJob, Rendered, StopRendering};
+use crate::adapters::kept::Kept;
+use crate::messages::render_pool::{Admission, JobResult, PoolMessage, RenderJob, Rendered, StopRendering};
 
 /// Each submitter has only a few messages in flight, and tries again if the mailbox is full.
 pub const MAILBOX: usize = 1 << 17;
 
-/// How many rendered results the pool keeps. Targets share few charts at a time.
-const KEPT_RESULTS: NonZeroUsize = NonZeroUsize::new(32).unwrap();
+/// How many rendered results the pool keeps. New Targets need the charts of all their Releases in turn.
+const KEPT_RESULTS: NonZeroUsize = NonZeroUsize::new(256).unwrap();
+/// The memory of these results, which is outside the memory budget.
+const KEPT_BYTES: usize = 32 << 20;
 
 const PART: &str = "the render pool";
 
@@ -54,7 +56,7 @@ pub struct RenderPool {
     /// Jobs that wait for a running job of equal content, by content key.
     joined: BTreeMap<String, VecDeque<Arc<dyn RenderJob>>>,
     /// The last results by content key.
-    rendered: LruCache<String, Rendered>,
+    rendered: Kept<String>,
     rng: fastrand::Rng,
     is_stopped: bool,
 }
@@ -68,7 +70,7 @@ impl RenderPool {
             app,
             jobs: BTreeMap::new(),
             joined: BTreeMap::new(),
-            rendered: LruCache::new(KEPT_RESULTS),
+            rendered: Kept::new(KEPT_RESULTS, KEPT_BYTES),
             is_stopped: false,
         }
     }
@@ -140,7 +142,7 @@ impl RenderPool {
 
     fn start(&mut self, ctx: &mut Context<Self>, job: Arc<dyn RenderJob>) {
         let submitter = job.submitter().clone();
-        let rendered = self.rendered.get(job.content_key()).cloned();
+        let rendered = self.rendered.get(job.content_key());
         let (slot, slot_guard) = watch::channel(());
         let running = job.clone().run(rendered, slot_guard);
         let timeout = self.app.options.render_timeout;
@@ -166,7 +168,7 @@ impl RenderPool {
         ctx: &mut Context<Self>,
         submitter: &ActorKey,
         outcome: JobOutcome,
-        rendered: Option<Rendered>,
+        rendered: Option<(Rendered, usize)>,
     ) {
         let Some(RunningJob { job, slot, is_withdrawn, next, .. }) = self.jobs.remove(submitter) else {
             return;
@@ -188,8 +190,8 @@ impl RenderPool {
                 pool.guarded(ctx, "the end of a render without a job", |pool, _| pool.freed());
             }));
         }
-        if let Some(rendered) = rendered {
-            self.rendered.put(job.content_key().to_owned(), rendered);
+        if let Some((rendered, size)) = rendered {
+            self.rendered.put(job.content_key().to_owned(), rendered, size);
         }
         self.start_joined(ctx, job.content_key(), submitter);
         if let Some(next) = next {
@@ -261,9 +263,9 @@ impl RenderPool {
 }
 
 fn outcome_of(
-    ended: Result<Result<(JobOutcome, Option<Rendered>), tokio::time::error::Elapsed>, Died>,
+    ended: Result<Result<JobResult, tokio::time::error::Elapsed>, Died>,
     timeout: Duration,
-) -> (JobOutcome, Option<Rendered>) {
+) -> JobResult {
     let message = match ended {
         Ok(Ok(ended)) => return ended,
         Ok(Err(_)) => format!("the job did not end within {} s", timeout.as_secs()),

@@ -1,19 +1,18 @@
 //! Payloads on demand: fields that the cache leaves out are fetched when they are needed, once for each spec.
 
-use std::any::Any;
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex};
 
 use kube::ResourceExt as _;
-use lru::LruCache;
 use solar_core::naming::object::{ObjectName, Revision};
 use solar_core::store::footprint::footprint;
 
 use super::api::Api;
 use super::{ApiError, Namespaced, Problem, kind_name};
+use crate::adapters::kept::Kept;
 
 /// Maximum number of whole objects in memory.
-const KEPT: usize = 512;
+const KEPT: NonZeroUsize = NonZeroUsize::new(512).unwrap();
 /// Maximum memory of these objects, in bytes. The parsed values of one Release may take tens of MiB.
 const MAX_BYTES: usize = 64 << 20;
 
@@ -21,33 +20,12 @@ type Key = (&'static str, ObjectName);
 
 /// A small cache of whole objects.
 pub struct Payloads {
-    objects: Mutex<Kept>,
-}
-
-struct Kept {
-    /// The objects, with their memory in bytes.
-    objects: LruCache<Key, (Arc<dyn Any + Send + Sync>, usize)>,
-    /// The memory of all objects.
-    bytes: usize,
-}
-
-impl Kept {
-    fn put(&mut self, key: Key, object: Arc<dyn Any + Send + Sync>, size: usize) {
-        self.bytes += size;
-        if let Some((_, (_, old))) = self.objects.push(key, (object, size)) {
-            self.bytes -= old;
-        }
-        while self.bytes > MAX_BYTES {
-            let Some((_, (_, old))) = self.objects.pop_lru() else { break };
-            self.bytes -= old;
-        }
-    }
+    objects: Mutex<Kept<Key>>,
 }
 
 impl Default for Payloads {
     fn default() -> Self {
-        let objects = LruCache::new(NonZeroUsize::new(KEPT).unwrap_or(NonZeroUsize::MIN));
-        Self { objects: Mutex::new(Kept { objects, bytes: 0 }) }
+        Self { objects: Mutex::new(Kept::new(KEPT, MAX_BYTES)) }
     }
 }
 
@@ -87,21 +65,18 @@ impl Payloads {
 
     /// Drops an object whose payload is not needed any more, or may be outdated.
     pub fn forget<K: Namespaced>(&self, name: &ObjectName) {
-        let mut kept = self.lock();
-        if let Some((_, size)) = kept.objects.pop(&(kind_name::<K>(), name.clone())) {
-            kept.bytes -= size;
-        }
+        self.lock().remove(&(kind_name::<K>(), name.clone()));
     }
 
     fn kept<K: Namespaced>(&self, name: &ObjectName, revision: &Revision) -> Option<Arc<K>> {
-        let (kept, _) = self.lock().objects.get(&(kind_name::<K>(), name.clone()))?.clone();
+        let kept = self.lock().get(&(kind_name::<K>(), name.clone()))?;
         let kept = kept.downcast::<K>().ok()?;
         let same = kept.meta().uid.as_deref() == Some(&revision.uid)
             && kept.meta().generation == Some(revision.generation);
         same.then_some(kept)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Kept> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, Kept<Key>> {
         self.objects.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }
@@ -122,7 +97,8 @@ mod tests {
             release.spec.values = values.as_object().cloned();
             payloads.keep(release);
         }
-        assert_eq!(payloads.lock().objects.len(), 5);
+        let key = |number| ("Release", ObjectName::new("", format!("release-{number}")));
+        assert_eq!((0..8).filter(|number| payloads.lock().get(&key(*number)).is_some()).count(), 5);
     }
 
     #[test]
@@ -149,6 +125,5 @@ mod tests {
         assert!(has(0) && has(1));
         (2..8).for_each(|number| keep(number, 10 << 20));
         assert!(!has(0) && has(1) && has(7));
-        assert!(payloads.lock().bytes <= MAX_BYTES);
     }
 }

@@ -12,8 +12,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use object_actors::Undelivered;
 use oci_registry::Artifact;
-use solar_api::RenderTask;
 use solar_api::names::RENDER_REQUEST_ANNOTATION;
+use solar_api::{RenderTask, RenderTaskType};
 use solar_core::charts::content;
 use solar_core::naming::object::{ObjectName, Revision};
 use solar_core::render_artifact::RENDER_ARTIFACT;
@@ -38,9 +38,6 @@ use crate::adapters::traces::{self, TRACES_ONLY};
 use crate::messages::render_artifact::{ArtifactMessage, HeldTicket};
 use crate::messages::render_pool::{Admission, JobStep, RenderJob, Rendered, RunningJob, SlotGuard};
 use crate::messages::render_task::RenderTaskMessage;
-
-/// The largest chart that the pool keeps for later jobs. It keeps them outside the memory budget.
-const MAX_KEPT: usize = 1 << 20;
 
 /// A rendered chart, ready to push.
 #[derive(Debug)]
@@ -162,10 +159,13 @@ impl RenderJob for ChartJob {
                 let event = NewEvent { warning: true, reason: "LargeChart", note };
                 self.app.events.emit(Regarding::new(RENDER_TASK.0, &task.meta), event);
             }
-            let is_small = chart.chart.files.values().map(|file| file.len()).sum::<usize>() <= MAX_KEPT;
+            // The chart and the artifact each have the package.
+            let size =
+                chart.chart.files.values().map(|file| file.len()).sum::<usize>() + 2 * chart.chart.tgz.len();
+            let is_shared = task.type_ == RenderTaskType::Release;
             let push = Push { job: self, task, chart: chart.clone() };
             let outcome = push.run().await.unwrap_or_else(JobOutcome::from);
-            (outcome, is_small.then_some(chart as Rendered))
+            (outcome, is_shared.then_some((chart as Rendered, size)))
         };
         Box::pin(run.instrument(span))
     }

@@ -15,14 +15,19 @@ use crate::store::table::IndexKey;
 pub const WARM_UP: Duration = Duration::from_mins(2);
 
 /// Returns how long to collect deliveries between two counts. A delay in proportion to the number of bindings keeps the
-/// cost of a rollout linear.
-pub fn debounce(cache: &Cache, release: &ObjectName) -> Duration {
+/// cost of a rollout linear. While the [turns are taken](super::Turns::are_taken), most counts would not be written anyway.
+pub fn debounce(cache: &Cache, release: &ObjectName, are_turns_taken: bool) -> Duration {
     let is_staged = cache.releases.get(release).is_some_and(|release| release.rollout.is_some());
     if !cache.expects_reports() && cache.forbidden_reports.is_empty() && !is_staged {
         return Duration::ZERO;
     }
     let bindings = cache.release_bindings.count(&IndexKey::Release(release.clone()));
-    let wait = Duration::from_millis(u64::try_from(bindings).unwrap_or(u64::MAX) / 2);
+    collecting_time(bindings, is_staged, are_turns_taken)
+}
+
+fn collecting_time(bindings: usize, is_staged: bool, are_turns_taken: bool) -> Duration {
+    let each = Duration::from_micros(if are_turns_taken && !is_staged { 5_000 } else { 500 });
+    let wait = each * u32::try_from(bindings).unwrap_or(u32::MAX);
     // The next batch waits for this.
     wait.clamp(Duration::from_millis(500), Duration::from_secs(if is_staged { 1 } else { 5 }))
 }
@@ -47,6 +52,21 @@ pub(super) fn condition(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_large_release_without_stages_counts_less_often_while_many_are_busy() {
+        for (bindings, is_staged, are_turns_taken, millis) in [
+            (50, false, true, 500),
+            (500, false, false, 500),
+            (500, false, true, 2_500),
+            (500, true, true, 500),
+            (4_000, false, false, 2_000),
+            (4_000, false, true, 5_000),
+            (4_000, true, false, 1_000),
+        ] {
+            assert_eq!(collecting_time(bindings, is_staged, are_turns_taken), Duration::from_millis(millis));
+        }
+    }
 
     #[test]
     fn a_failure_is_quoted_with_its_target() {

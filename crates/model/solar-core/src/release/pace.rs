@@ -30,6 +30,11 @@ impl Turns {
         self.end = self.end.max(now) + SPACING;
         self.end - BURST
     }
+
+    /// Returns whether so many Releases are busy that the next one has to wait for its turn.
+    pub fn are_taken(&self, now: Moment) -> bool {
+        self.end + SPACING > now + BURST
+    }
 }
 
 /// The turn that a Release waits for. It keeps it through other writes, so there are never more turns than Releases.
@@ -192,8 +197,10 @@ mod tests {
     fn ten_releases_write_at_once_and_the_others_ten_in_a_second() {
         let (mut turns, start) = (Turns::default(), Moment::after_start(Duration::from_secs(60)));
         for now in [start, start + Duration::from_secs(2)] {
+            assert!(!turns.are_taken(now));
             let waits: Vec<_> = (0..13).map(|_| turns.take(now).duration_since(now).as_millis()).collect();
             assert_eq!(waits, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 100, 200, 300]);
+            assert!(turns.are_taken(now));
         }
     }
 
