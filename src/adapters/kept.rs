@@ -72,7 +72,9 @@ mod tests {
                 expected,
                 "{sizes:?}"
             );
-            expected.iter().for_each(|key| kept.remove(key));
+            for key in expected {
+                kept.remove(key);
+            }
             assert_eq!(kept.bytes, 0);
         }
     }
