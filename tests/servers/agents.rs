@@ -120,7 +120,7 @@ fn an_account_that_may_not_patch_the_target_still_revokes_and_gets_a_warning() {
 
 #[test]
 fn a_shortened_token_gets_a_warning_and_a_permanent_one_comes_from_a_secret() {
-    let builder = Cluster::builder().flag("--service-account-max-token-expiration=24h");
+    let builder = Cluster::builder().with_tokens().flag("--service-account-max-token-expiration=24h");
     let Some(bed) = AuditedApiServer::start(builder) else { return };
     let cluster = TestCluster::over(bed, "short-token");
     cluster.install_crds();
