@@ -26,8 +26,11 @@ impl<K: Hash + Eq> Kept<K> {
         Self { values: LruCache::new(most), bytes: 0, max_bytes }
     }
 
-    /// Keeps a value that takes `size` bytes, and drops the oldest ones beyond the limits.
+    /// Keeps a value that takes `size` bytes, and drops the oldest ones beyond the limits. One that can never fit displaces no other.
     pub fn put(&mut self, key: K, value: Shared, size: usize) {
+        if size > self.max_bytes {
+            return self.remove(&key);
+        }
         self.bytes += size;
         self.bytes -= self.values.push(key, (value, size)).map_or(0, |(_, (_, old))| old);
         while self.bytes > self.max_bytes {
@@ -60,7 +63,7 @@ mod tests {
             (&[1, 1, 1][..], &[0, 1, 2][..]),
             (&[1, 1, 1, 1], &[0, 2, 3]),
             (&[4, 4, 4], &[0, 2]),
-            (&[1, 11, 1], &[2]),
+            (&[1, 11, 1], &[0, 2]),
         ] {
             let mut kept = Kept::new(NonZeroUsize::new(3).unwrap(), 10);
             for (key, size) in sizes.iter().enumerate() {

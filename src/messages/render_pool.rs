@@ -1,6 +1,5 @@
 //! Messages to the render pool, which runs jobs of any kind.
 
-use std::any::Any;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -10,6 +9,8 @@ use actix::Message;
 use solar_core::render_task::{JobOutcome, Origin};
 use solar_core::store::actor::ActorKey;
 use tokio::time::Instant;
+
+use crate::adapters::kept::Shared;
 
 /// Something that is rendered and pushed, such as the chart of a RenderTask.
 pub trait RenderJob: Send + Sync + 'static {
@@ -25,7 +26,7 @@ pub trait RenderJob: Send + Sync + 'static {
     /// Renders and pushes. `rendered` is the result of an earlier job with the same content key.
     ///
     /// CPU work that cannot be aborted keeps a clone of `slot_guard` until it ends, and with it the render slot.
-    fn run(self: Arc<Self>, rendered: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob;
+    fn run(self: Arc<Self>, rendered: Option<Shared>, slot_guard: SlotGuard) -> RunningJob;
 
     /// Returns what the running job is doing, for the debug pages.
     fn doing(&self) -> Option<JobStep> {
@@ -51,9 +52,6 @@ pub struct JobStep {
     pub since: Instant,
 }
 
-/// The rendered result of a job, for later jobs with the same content key.
-pub type Rendered = Arc<dyn Any + Send + Sync>;
-
 /// Occupies a render slot. The slot is free once the job has ended and all its guards are dropped.
 pub type SlotGuard = tokio::sync::watch::Receiver<()>;
 
@@ -61,7 +59,7 @@ pub type SlotGuard = tokio::sync::watch::Receiver<()>;
 pub type RunningJob = Pin<Box<dyn Future<Output = JobResult> + Send>>;
 
 /// What a [`RunningJob`] returns.
-pub type JobResult = (JobOutcome, Option<(Rendered, usize)>);
+pub type JobResult = (JobOutcome, Option<(Shared, usize)>);
 
 /// A message from a submitter.
 #[derive(Clone, Message)]

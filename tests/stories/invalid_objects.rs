@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kube_embedded::{Fault, FaultRule, Verb};
 use serde_json::{Value, json};
 use test_support::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, kill_and_start, object, pass,
@@ -316,6 +317,30 @@ fn a_task_whose_entry_was_renamed_has_no_effect_even_after_a_restart() {
         let inputs: Vec<_> = tasks.filter_map(|it| it.pointer("/spec/bootstrap/input").cloned()).collect();
         let is_unharmed = |it: &Value| it["releases"][key].is_object() && it["removed"].is_null();
         assert!(!inputs.is_empty() && inputs.iter().all(is_unharmed), "{inputs:?}");
+    });
+}
+
+#[test]
+fn a_task_that_is_edited_just_before_its_push_is_not_pushed() {
+    on_paused_time(|| async {
+        let sim = without_schema(&["RenderTask"]);
+        sim.server.add_fault(
+            FaultRule::new(Fault::Delay(Duration::from_secs(5))).verb(Verb::Get).resource("rendertasks"),
+        );
+        install_platform(&sim);
+        install_target(&sim, "one", "charts");
+        let task =
+            |sim: &Simulation| sim.server.objects("RenderTask").find(|it| it["spec"]["type"] == "bootstrap");
+        sim.until("the bootstrap task exists", |sim| task(sim).is_some()).await;
+        pass(Duration::from_secs(2)).await;
+        let (task, tags) = (task(&sim).unwrap(), sim.tags());
+        let key = task["spec"]["bootstrap"]["input"]["releases"].as_object().unwrap().keys().next().unwrap();
+        let edit =
+            json!({ "spec": { "bootstrap": { "input": { "releases": { key: { "tag": "v9.9.9" } } } } } });
+        sim.patch("rendertasks", "fleet", task["metadata"]["name"].as_str().unwrap(), edit).await;
+        pass(WHILE).await;
+        assert!(!tags.iter().any(|it| it.contains("bootstrap")), "{tags:?}");
+        assert_eq!(sim.tags(), tags);
     });
 }
 

@@ -26,10 +26,11 @@ use super::content::write_content_status;
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::package_job_failed;
 use crate::actors::shared::input::Work;
+use crate::adapters::kept::Shared;
 use crate::adapters::kubernetes::{ApiError, Problem, json_patch, persistently};
 use crate::adapters::memory::{Need, Reservation};
 use crate::messages::package_revision::PackageRevisionMessage;
-use crate::messages::render_pool::{Admission, RenderJob, Rendered, RunningJob, SlotGuard};
+use crate::messages::render_pool::{Admission, RenderJob, RunningJob, SlotGuard};
 
 /// Attempts to write the files or the results of the functions while other clients change labels or annotations.
 const TRIES: u32 = 4;
@@ -363,7 +364,7 @@ impl RenderJob for PackageJob {
         &self.content_key
     }
 
-    fn run(self: Arc<Self>, _: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob {
+    fn run(self: Arc<Self>, _: Option<Shared>, slot_guard: SlotGuard) -> RunningJob {
         Box::pin(async move {
             (self.render_within_budget(slot_guard).await.unwrap_or_else(|outcome| outcome), None)
         })

@@ -23,8 +23,8 @@ use tokio::time::Instant;
 pub use self::jobs::{JobState, Jobs};
 use super::shared::app::App;
 use super::shared::error::{Failed, consequence};
-use crate::adapters::kept::Kept;
-use crate::messages::render_pool::{Admission, JobResult, PoolMessage, RenderJob, Rendered, StopRendering};
+use crate::adapters::kept::{Kept, Shared};
+use crate::messages::render_pool::{Admission, JobResult, PoolMessage, RenderJob, StopRendering};
 
 /// Each submitter has only a few messages in flight, and tries again if the mailbox is full.
 pub const MAILBOX: usize = 1 << 17;
@@ -168,7 +168,7 @@ impl RenderPool {
         ctx: &mut Context<Self>,
         submitter: &ActorKey,
         outcome: JobOutcome,
-        rendered: Option<(Rendered, usize)>,
+        rendered: Option<(Shared, usize)>,
     ) {
         let Some(RunningJob { job, slot, is_withdrawn, next, .. }) = self.jobs.remove(submitter) else {
             return;

@@ -10,6 +10,7 @@ mod sign;
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use kube::api::ObjectMeta;
 use object_actors::Undelivered;
 use oci_registry::Artifact;
 use solar_api::names::RENDER_REQUEST_ANNOTATION;
@@ -32,11 +33,12 @@ use self::push::Push;
 use crate::actors::shared::app::App;
 use crate::actors::shared::error::JobEnd;
 use crate::actors::shared::input::Work;
+use crate::adapters::kept::Shared;
 use crate::adapters::kubernetes::{ApiError, Problem, Regarding, persistently};
 use crate::adapters::memory::{Need, Reservation};
 use crate::adapters::traces::{self, TRACES_ONLY};
 use crate::messages::render_artifact::{ArtifactMessage, HeldTicket};
-use crate::messages::render_pool::{Admission, JobStep, RenderJob, Rendered, RunningJob, SlotGuard};
+use crate::messages::render_pool::{Admission, JobStep, RenderJob, RunningJob, SlotGuard};
 use crate::messages::render_task::RenderTaskMessage;
 
 /// A rendered chart, ready to push.
@@ -143,7 +145,7 @@ impl RenderJob for ChartJob {
         &self.content_key
     }
 
-    fn run(self: Arc<Self>, rendered: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob {
+    fn run(self: Arc<Self>, rendered: Option<Shared>, slot_guard: SlotGuard) -> RunningJob {
         let span = self.span.clone();
         let run = async move {
             // While the registry host is paused, the job ends at once, so that a job for another host can use its render slot.
@@ -165,7 +167,7 @@ impl RenderJob for ChartJob {
             let is_shared = task.type_ == RenderTaskType::Release;
             let push = Push { job: self, task, chart: chart.clone() };
             let outcome = push.run().await.unwrap_or_else(JobOutcome::from);
-            (outcome, is_shared.then_some((chart as Rendered, size)))
+            (outcome, is_shared.then_some((chart as Shared, size)))
         };
         Box::pin(run.instrument(span))
     }
@@ -278,11 +280,12 @@ impl ChartJob {
     }
 
     /// Returns whether `task` has changed since the job was submitted.
-    fn is_stale(&self, task: &RenderTask) -> bool {
-        let annotations = task.metadata.annotations.as_ref();
+    fn is_stale(&self, task: &ObjectMeta) -> bool {
+        let annotations = task.annotations.as_ref();
         let request = annotations.and_then(|annotations| annotations.get(RENDER_REQUEST_ANNOTATION));
-        task.metadata.uid.as_deref() != Some(&self.uid)
-            || task.metadata.deletion_timestamp.is_some()
+        task.uid.as_deref() != Some(&self.uid)
+            || task.generation != Some(self.generation)
+            || task.deletion_timestamp.is_some()
             || request.map(String::as_str) != self.render_request.as_deref()
     }
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use kube::core::PartialObjectMeta;
 use oci_registry::{
     Artifact, Digest, Endpoint, OciError, Reference, StoredSignatures, chart_layer, is_placeholder_manifest,
 };
@@ -164,9 +165,9 @@ impl Push {
 
     /// Reads the task from the API server, not the cache. The chart is pushed only if the task still asks for it.
     async fn read_again(&self) -> Result<(), JobEnd> {
-        let task = self.job.app.api.get_persistently::<RenderTask>(&self.job.submitter.object).await?;
-        match task {
-            Some(task) if !self.job.is_stale(&task) => Ok(()),
+        let ChartJob { app, submitter, .. } = &*self.job;
+        match app.api.get_persistently::<PartialObjectMeta<RenderTask>>(&submitter.object).await? {
+            Some(task) if !self.job.is_stale(&task.metadata) => Ok(()),
             _ => Err(JobEnd::Outcome(JobOutcome::Stale)),
         }
     }
