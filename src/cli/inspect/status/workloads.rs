@@ -11,6 +11,7 @@ use solar_core::delivery::WorkloadState;
 use solar_core::naming::object::ObjectName;
 use solar_core::reporting::wording::listed_grouped;
 use solar_explain::grid::{Cell, Grid};
+use solar_explain::phase::Phase;
 use solar_explain::{DELIVERIES, Gap, Object, Snapshot, escape, names};
 use solar_fleet::Source;
 use solar_terminal::{self as terminal, Color, Output, Terminal, table};
@@ -132,9 +133,8 @@ fn print(snapshot: &Snapshot, object: &Object, output: Output, terminal: Termina
         return format!("{heading}\nNothing is bound to it.");
     }
     let message = |(other, cell): &(ObjectName, Cell)| {
-        let is_behind = is_target && cell.state == Some(WorkloadState::Behind);
-        let waits = snapshot.cache.releases.get(other).filter(|_| is_behind);
-        cell.message.clone().or_else(|| Line::of(&grid, waits?).sentence())
+        let release = snapshot.cache.releases.get(other).filter(|_| is_target);
+        explained(cell, || Line::of(&grid, release?).sentence())
     };
     // The edge of a screen would cut the messages, so they follow the table there.
     let has_column = terminal.width.is_none();
@@ -152,6 +152,13 @@ fn print(snapshot: &Snapshot, object: &Object, output: Output, terminal: Termina
     let rows: Vec<_> = [titles].into_iter().chain(cells.iter().map(row)).collect();
     let below = cells.iter().filter(|_| !has_column).filter_map(|it| Some((&it.0, message(it)?)));
     format!("{heading}\n\n{}{}", table(&rows, terminal), notes(below))
+}
+
+/// Returns the message of `cell`. If its Target has nothing to do, only the sentence `of_release` says what the change waits for.
+fn explained(cell: &Cell, of_release: impl FnOnce() -> Option<String>) -> Option<String> {
+    let waits = cell.is_unseen() || cell.state == Some(WorkloadState::Behind) && cell.phase == Phase::Idle;
+    let parts: Vec<_> = cell.message.clone().into_iter().chain(waits.then(of_release).flatten()).collect();
+    (!parts.is_empty()).then(|| parts.join(". "))
 }
 
 /// Returns each message once, below the objects that have it. The messages keep their order.
@@ -182,6 +189,22 @@ mod tests {
         let fields = ["spec.targetRef.name", "spec.ownerName", "spec.ownerName", "metadata.name"];
         assert_eq!(narrowed("Target"), fields.map(|field| format!("{field}=edge")));
         assert!(narrowed("Release").is_empty());
+    }
+
+    #[test]
+    fn a_workload_that_waits_for_its_release_says_why() {
+        use WorkloadState::{Behind, Current};
+        for (state, phase, cause, message, expected) in [
+            (Some(Behind), Phase::Idle, "", None, Some("Paused")),
+            (Some(Behind), Phase::Idle, "Waiting", Some("Not reached"), Some("Not reached. Paused")),
+            (None, Phase::Idle, "Wanted version unknown", None, Some("Paused")),
+            (Some(Behind), Phase::Failed, "Held", Some("No Registry"), Some("No Registry")),
+            (None, Phase::Idle, "Not accepted", Some("A rival"), Some("A rival")),
+            (Some(Current), Phase::Ready, "", None, None),
+        ] {
+            let cell = Cell { state, phase, cause, version: None, message: message.map(str::to_owned) };
+            assert_eq!(explained(&cell, || Some("Paused".to_owned())).as_deref(), expected, "{cell:?}");
+        }
     }
 
     #[test]
