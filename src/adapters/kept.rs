@@ -26,7 +26,7 @@ impl<K: Hash + Eq> Kept<K> {
         Self { values: LruCache::new(most), bytes: 0, max_bytes }
     }
 
-    /// Keeps a value that takes `size` bytes, and drops the oldest ones beyond the limits. One that can never fit displaces no other.
+    /// Keeps a value that takes `size` bytes, and drops the oldest ones beyond the limits. A value above the size limit is not kept.
     pub fn put(&mut self, key: K, value: Shared, size: usize) {
         if size > self.max_bytes {
             return self.remove(&key);

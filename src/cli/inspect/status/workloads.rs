@@ -154,7 +154,7 @@ fn print(snapshot: &Snapshot, object: &Object, output: Output, terminal: Termina
     format!("{heading}\n\n{}{}", table(&rows, terminal), notes(below))
 }
 
-/// Returns the message of `cell`. If its Target has nothing to do, only the sentence `of_release` says what the change waits for.
+/// Returns the message of `cell`. If the workload waits for its Release, adds the reason from `of_release`.
 fn explained(cell: &Cell, of_release: impl FnOnce() -> Option<String>) -> Option<String> {
     let waits = cell.is_unseen() || cell.state == Some(WorkloadState::Behind) && cell.phase == Phase::Idle;
     let parts: Vec<_> = cell.message.clone().into_iter().chain(waits.then(of_release).flatten()).collect();
