@@ -48,7 +48,7 @@ test-all: test-build ## Run all three tiers, or with ONLY=TEXT the tests of any 
 full: ## Run every check, with the real Flux and 15 minutes of fresh seeds; needs helm-controller on the PATH
 	@command -v helm-controller >/dev/null || { echo 'helm-controller is missing: put it on the PATH' >&2; exit 1; }
 	$(MAKE) tools
-	$(MAKE) lint lint-rest
+	$(MAKE) lint lint-rest tables
 	CI=true $(MAKE) test-all
 	$(MAKE) sim
 

@@ -37,7 +37,7 @@ impl CreatedBindings {
 
 #[cfg(test)]
 mod tests {
-    use kube::api::ObjectMeta;
+    use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
     use super::*;
     use crate::naming::object::Meta;
