@@ -223,8 +223,9 @@ impl Chart {
         if let Health::Unhealthy(trouble) = self.health { Some(trouble) } else { None }
     }
 
-    /// Returns a sentence about its problem, with `what` as the subject.
+    /// Returns a sentence about its problem, with `what` as the subject if the entry has a name.
     pub fn describe_problem(&self, what: &str) -> String {
+        let what = if self.is_invalid && self.name.is_empty() { "A workload" } else { what };
         let predicate = match self.state {
             ChartState::Suspended => "is suspended",
             ChartState::Edited => "was edited",
@@ -473,6 +474,17 @@ mod tests {
             ("failed to pull oci://r.example/denied: dial tcp: connect: permission denied", false),
         ] {
             assert_eq!(is_about_login(message), expected, "{message}");
+        }
+    }
+
+    #[test]
+    fn an_invalid_entry_without_a_name_is_not_taken_for_a_certain_workload() {
+        for (name, expected) in [("web", "The removed workload web"), ("", "A workload")] {
+            let report = serde_json::json!({ "releases": [{ "name": name }] });
+            let report: api::TargetReportSpec = serde_json::from_value(report).unwrap();
+            let chart = Chart::of(&report.releases[0], Health::Unreported, &mut 1);
+            let sentence = chart.describe_problem(&format!("The removed workload {name}"));
+            assert!(sentence.starts_with(&format!("{expected} is not reported correctly")), "{sentence}");
         }
     }
 
